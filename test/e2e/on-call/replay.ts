@@ -43,8 +43,8 @@ const LATE = [
   'PostponedBacklog webhooks',
   'PostponedBacklog slowed',
   'PostponedBacklog paused',
-  'Problem payments.ledger',
-  'FallingBehind payments.ledger',
+  'Problem transfers.ledger',
+  'FallingBehind transfers.ledger',
   'ScheduleOverdue mail.digest.schedule',
 ];
 
@@ -102,8 +102,8 @@ async function dropSchedule(stage: Stage): Promise<void> {
 
 /** Starts a deploy that adds a kind and never replaces its old instance. Resolves with a check that the instance is down. */
 async function deployKind(stage: Stage): Promise<() => boolean> {
-  const Payments = topic('payments', text, { partitions: 2 });
-  const [Paid, Refunded] = [Payments.eventKind('paid', text), Payments.eventKind('refunded', text)];
+  const Transfers = topic('transfers', text, { partitions: 2 });
+  const [Paid, Refunded] = [Transfers.eventKind('paid', text), Transfers.eventKind('refunded', text)];
   const old = await stage.start('ledger', [handler(Subscribe(Paid))]);
   const next = await stage.start('ledger', [handler(Subscribe(Paid)), handler(Subscribe(Refunded))]);
   const healthOf = ({ bus }: typeof old) => bus.health().lanes[0]!;
