@@ -46,7 +46,7 @@ export class Watchdog {
     await this.#thread.terminate();
   }
 
-  /** Virtual time stands still during a spin that lets the event loop turn, so that one gets no heartbeat either. */
+  /** A spin that lets the event loop run still stalls virtual time, so a heartbeat also needs each clock to advance. */
   #beat(): void {
     const programs = [...this.#watched];
     if (programs.every(({ clock, seenMs }) => clock.monotonicMs() > seenMs)) Atomics.add(this.#heartbeats, 0, 1);

@@ -41,7 +41,7 @@ export const ERROR_CODES = {
   JOB_NOT_FOUND: { retriable: false },
   /** A tracked job was dead-lettered or expired. `details` holds its error. */
   JOB_FAILED: { retriable: false },
-  /** A tracked job was cancelled. It is also the reason of the signal of a cancelled or replaced job. */
+  /** A tracked job was cancelled. It is also the reason of the signal of a cancelled or replaced job, and the error of an erased job's send for its tenant. */
   JOB_CANCELLED: { retriable: false },
   /** The queue has `maxWaiting` waiting jobs, or its maximum of schedules, seals or tenants with settings. */
   QUEUE_FULL: { retriable: true },
