@@ -9,10 +9,10 @@ import type { Message } from '../core/messages/message.js';
 import type { Backlog } from '../core/monitoring/metrics.js';
 import type { TrackedEnqueueOptions } from '../core/options/send-options.js';
 import type { PreparedMessage } from '../pipeline/send/message-builder.js';
-import type { CallOrder } from './tracked/call-order.js';
+import type { CallOrder, InOrder } from './tracked/call-order.js';
 import type { AnyTrackedQueue, JobStatus, JobStatusOptions, QueueJobs } from './tracked/job-types.js';
 import type { UnreadJobs } from './tracked/unread-jobs.js';
-import type { DroppedPayloads } from './job-store/dropped-payloads.js';
+import type { Output } from '../pipeline/send/pending-send.js';
 import type { PendingMembers } from './pending-members.js';
 import type { Recurrence } from './schedules/recurrence.js';
 
@@ -86,8 +86,8 @@ export interface FeatureContext {
   readonly order: CallOrder;
   readonly members: PendingMembers;
   readonly unread: UnreadJobs;
-  /** Undefined for a bus without `claims`. */
-  readonly dropped: DroppedPayloads | undefined;
+  /** Deletes the large payload of an enqueue that adds no job. Undefined for a bus without `claims`. */
+  readonly dropped: { outputFor(id: string | undefined, send: Output, inOrder: InOrder): Output } | undefined;
 }
 
 /** The operations of `QueueJobs` that every store has. */
