@@ -1,6 +1,6 @@
 // How many requests a provider refuses, and how much of its capacity is used, while three workers share its limit.
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Role, nowMs, runRole, scaled } from '../lib/measure.mjs';
+import { Role, runRole, scaled } from '../lib/measure.mjs';
 import { startMockProvider } from '../lib/mock-provider.mjs';
 import { isAvailable } from '../lib/report.mjs';
 import { DEFAULT_FLUSH, SYNC_ALWAYS, startBroker, startRedis, whyNoRedis } from '../lib/servers.mjs';
