@@ -1,5 +1,4 @@
 import type { Contract } from '../contracts/contract.js';
-import type { Limit } from '../options/named-limit.js';
 
 /** A group of a topic's subscribers. `group` is `<service>` or `<service>.<group>`, as in `bus.group`. */
 export interface NamedGroup {
@@ -25,7 +24,7 @@ export interface ContractUsage {
    * The groups that the process pauses, resumes or drains, whose dead letters it reads and redrives, or whose jobs it
    * purges, and the named limits whose holds it reads or ends.
    */
-  readonly manages?: readonly (Contract | NamedGroup | Limit)[];
+  readonly manages?: readonly (Contract | NamedGroup | { readonly kind: 'limit'; readonly name: string })[];
 }
 
 export interface PlanOptions {
