@@ -27,6 +27,8 @@ export async function openStore({ store: name, url, saslPort }, brokerSettings, 
     saslPort,
     host,
     newClient: () => newClient(host.bootstrap, 'upgrade'),
+    /** A clock whose wall time is `ms` ahead of this process's. */
+    clockAhead: (ms) => Object.create(nodeClock, { nowMs: { value: () => nodeClock.nowMs() + ms } }),
     async startBus(service, options) {
       const engine = host?.engine() ?? redisEngine(url);
       const claims = claimCheck({ store: folder('claims'), thresholdBytes: 8_192 });

@@ -13,7 +13,9 @@ import * as cordon from './scenarios/cordon.mjs';
 import * as decommission from './scenarios/decommission.mjs';
 import * as dedupeKeys from './scenarios/dedupe-keys.mjs';
 import * as deletionTimes from './scenarios/deletion-times.mjs';
+import * as droppedResult from './scenarios/dropped-result.mjs';
 import * as earlyOutput from './scenarios/early-output.mjs';
+import * as endedHold from './scenarios/ended-hold.mjs';
 import * as eventKinds from './scenarios/event-kinds.mjs';
 import * as expiredJobs from './scenarios/expired-jobs.mjs';
 import * as flows from './scenarios/flows.mjs';
@@ -44,6 +46,7 @@ import * as migratedQueue from './scenarios/migrated-queue.mjs';
 import * as movedQueue from './scenarios/moved-queue.mjs';
 import * as namedBroadcast from './scenarios/named-broadcast.mjs';
 import * as namedLimits from './scenarios/named-limits.mjs';
+import * as newKind from './scenarios/new-kind.mjs';
 import * as numberedCheckpoints from './scenarios/numbered-checkpoints.mjs';
 import * as numberedCommits from './scenarios/numbered-commits.mjs';
 import * as offloadedValues from './scenarios/offloaded-values.mjs';
@@ -57,6 +60,8 @@ import * as outboxTopic from './scenarios/outbox-topic.mjs';
 import * as outboxVersion from './scenarios/outbox-version.mjs';
 import * as paddedIndex from './scenarios/padded-index.mjs';
 import * as partitionedQueue from './scenarios/partitioned-queue.mjs';
+import * as passedCrash from './scenarios/passed-crash.mjs';
+import * as patternStart from './scenarios/pattern-start.mjs';
 import * as pattern from './scenarios/pattern.mjs';
 import * as patternNote from './scenarios/pattern-note.mjs';
 import * as payloadVersions from './scenarios/payload-versions.mjs';
@@ -190,4 +195,11 @@ export const VERSIONS = {
   'v26-outbox': { stores: { postgres: { outboxTopic } } },
   v27: { stores: { 'single-node': { letterPositions }, redis: { letterPositions } } },
   v28: { stores: { 'single-node': { namedLimits }, cluster: { namedLimits } } },
+  v29: {
+    stores: {
+      'single-node': { skippedKinds, newKind, patternStart, droppedResult, endedHold, passedCrash },
+      redis: { skippedKinds, newKind, patternStart },
+      postgres: { outboxStore },
+    },
+  },
 };
