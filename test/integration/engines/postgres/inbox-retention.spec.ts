@@ -103,6 +103,9 @@ describeUnless(whyLeftOut('postgresql'), 'the inbox keeps the entries of message
   });
 
   describe('the cleanup', () => {
+    const passEnded = () =>
+      until('the pool is idle', () => pool.waitingCount === 0 && pool.idleCount === pool.totalCount);
+
     it('leaves the name of a stopped service, also while that catches up', async () => {
       const unacknowledged = ['a', 'b'].map((id) => messageOf(id, Date.now() - 10 * DAY_MS));
       for (const message of unacknowledged) await handleAlone('billing', message);
@@ -120,11 +123,51 @@ describeUnless(whyLeftOut('postgresql'), 'the inbox keeps the entries of message
       const clock = new VirtualClock(Date.now());
       const inbox = new PostgresInbox({ transaction: pgTransactions(pool), clock });
       await inbox.once('backfill', messageOf('first', 0), async () => {});
+      await passEnded();
       clock.advance(600_000);
       const before = await count();
       await inbox.once('backfill', messageOf('second', 0), async () => {});
       await inbox.close();
       expect({ before, after: await count() }).toEqual({ before: 2, after: 2 });
+    });
+
+    /** Handles messages of these names and ages in a process that lives for under ten minutes. */
+    async function runBriefly(...messages: [name: string, ageMs: number][]) {
+      const inbox = new PostgresInbox({ transaction: pgTransactions(pool) });
+      for (const [name, ageMs] of messages) {
+        await inbox.once(name, messageOf(nodeRandom.uuid(), Date.now() - ageMs), async () => {});
+        await passEnded();
+      }
+      await inbox.close();
+    }
+    const EXPIRED = `handled_at < now() - interval '7 days'`;
+
+    it('runs in a short process that works off the backlog of an hour', async () => {
+      await handleAlone('billing');
+      await age(10);
+      await runBriefly(['billing', 3_600_000], ['billing', 0]);
+      expect(await count(EXPIRED)).toBe(0);
+    });
+
+    it('covers every name of a short process', async () => {
+      for (const name of ['billing', 'shipping']) await handleAlone(name);
+      await age(10);
+      await runBriefly(['billing', 0], ['shipping', 0]);
+      expect(await count(EXPIRED)).toBe(0);
+    });
+
+    it('waits after a long stop, although one partition has caught up', async () => {
+      await handleAlone('billing');
+      await age(10);
+      await runBriefly(['billing', 10 * DAY_MS], ['billing', 0]);
+      expect(await count(EXPIRED)).toBe(1);
+    });
+
+    it('bounds the table of a short process that never catches up', async () => {
+      await handleAlone('billing');
+      await age(381);
+      await runBriefly(['billing', 3_600_000]);
+      expect(await count(EXPIRED)).toBe(0);
     });
 
     it.each([
