@@ -24,11 +24,11 @@ function fail(): never {
 }
 
 /** An engine whose server rejects the dead letters for which `rejection` returns an error. */
-function engineWith(rejection: (letter: OutgoingMessage) => Error | undefined) {
+function engineWith(rejection: (letter: OutgoingMessage) => Error | undefined, suffix = '.dead') {
   const engine = new MemoryEngine({ store: harness.store, clock: harness.clock });
   const publish = engine.publish.bind(engine);
   engine.publish = async (messages) => {
-    const error = messages.map((each) => (each.channel.endsWith('.dead') ? rejection(each) : undefined)).find(Boolean);
+    const error = messages.map((each) => (each.channel.endsWith(suffix) ? rejection(each) : undefined)).find(Boolean);
     if (error !== undefined) throw error;
     await publish(messages);
   };
@@ -133,6 +133,28 @@ describe('a large message', () => {
     await harness.pass(30_000);
     const sizes = (await lettersOf(bus)).map(({ value }) => value?.byteLength);
     expect({ sizes, runs, status: bus.health().status }).toEqual({ sizes: [100_000], runs: 1, status: 'up' });
+  });
+
+  it('waits after its expiry too, so that a failure hook gets the whole payload', async () => {
+    let isRaised = false;
+    const engine = engineWith((notice) => (isRaised ? undefined : tooLarge(notice)), '.expired');
+    const [front, bus] = [harness.bus('front'), harness.bus('shop', { engine })];
+    const lengths: unknown[] = [];
+    front.onJobFailed(Jobs, (job) => void lengths.push(job?.length));
+    await front.start();
+    await front.enqueue(Jobs, large, { expiresAt: new Date(harness.clock.nowMs() + 1_000) });
+    await harness.pass(2_000);
+    bus.work(Jobs, fail);
+    await bus.start();
+    await harness.pass(600_000);
+    const reason = expect.stringMatching(/jobs.workers.expired rejects an expiry notice.*raise max.message.bytes/);
+    expect({ lengths, health: bus.health() }).toMatchObject({
+      lengths: [],
+      health: { status: 'down', lanes: [{ reason }] },
+    });
+    isRaised = true;
+    await harness.pass(60_000);
+    expect({ lengths, status: bus.health().status }).toEqual({ lengths: [100_000], status: 'up' });
   });
 });
 
