@@ -73,6 +73,8 @@ export function describeJobStatuses(kit: Kit): void {
       const delay = (id === 'delayed' || id === 'cancelled') && { delayMs: 3_600_000 };
       await admin.enqueue(jobs, id, { id, key: id === 'waiting' ? 'running' : id, ...scope, ...delay });
     }
+    // The store learns of `keepPayloads` from the worker, so the cancellation waits until that has run a job.
+    await reaches(admin.job(jobs, 'completed'), 'completed');
     await admin.job(jobs, 'cancelled').cancel();
     for (const state of states) await reaches(admin.job(jobs, state), state);
     await until('the progress is stored', async () => (await admin.job(jobs, 'running').status())?.progress, WAIT_MS);
