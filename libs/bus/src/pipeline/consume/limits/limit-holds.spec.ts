@@ -162,6 +162,12 @@ describe('the notice of a wait', () => {
       'acme',
       'for 1 of its names, at most until TIME (to end that, run: trunkline queues hold --end dev.model NAME)',
     ],
+    [
+      HOUR_MS,
+      () => '',
+      'acme',
+      'for 1 of its names, at most until TIME (to end that, run: trunkline queues hold --end dev.model "")',
+    ],
   ])('has the command for a long hold, with a name only if it is the tenant: %#', async (holdMs, by, tenant, text) => {
     expect(await noticeAfter(holdMs, by, tenant)).toBe(`SlowDown holds the limit dev.model ${text}`);
   });

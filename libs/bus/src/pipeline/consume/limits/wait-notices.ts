@@ -69,7 +69,7 @@ function adviceFor({ name, by }: LimitPolicy, waits: readonly ReportedWait[]): s
   const command =
     by === undefined
       ? shellCommand`trunkline queues hold --end ${name}`
-      : shellCommand`trunkline queues hold --end ${name} ${longestOf(waits).tenant ?? 'NAME'}`;
+      : shellCommand`trunkline queues hold --end ${name} ${longestOf(waits).name ?? 'NAME'}`;
   return ` (to end ${waits.length === 1 ? 'that' : 'the longest'}, run: ${command})`;
 }
 
