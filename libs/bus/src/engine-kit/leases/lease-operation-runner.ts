@@ -16,10 +16,10 @@ const BACKOFF = { initialMs: 50, maxMs: 1_000 };
 /** Runs one operation of a `LeaseSource`: one call at a time, with a backoff after a failure. */
 export class LeaseOperationRunner {
   isInFlight = false;
-  /** The error of the last call, for the subscription's status. A brief change of leader is left out. */
-  failure: string | undefined;
+  #failure: string | undefined;
   #failures = 0;
-  #failingSinceMs = 0;
+  /** The monotonic time from which the current run of failures is reported. */
+  #reportFromMs = 0;
   #backoff: Timer | undefined;
 
   constructor(
@@ -29,6 +29,11 @@ export class LeaseOperationRunner {
 
   get canStart(): boolean {
     return !this.isInFlight && this.#backoff === undefined;
+  }
+
+  /** The error of the last call, for the subscription's status. A brief change of leader is left out. */
+  get failure(): string | undefined {
+    return this.deps.clock.monotonicMs() < this.#reportFromMs ? undefined : this.#failure;
   }
 
   /** Whether the last call has failed, also if `failure` leaves its error out. */
@@ -43,12 +48,13 @@ export class LeaseOperationRunner {
     onFailure?: (error: TrunklineError) => void,
   ): Promise<void> {
     this.isInFlight = true;
+    const calledMs = this.deps.clock.monotonicMs();
     let result: T;
     try {
       result = await call();
     } catch (reason) {
       const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
-      this.#failed(error);
+      this.#failed(error, calledMs);
       onFailure?.(error);
       return this.deps.changed();
     }
@@ -60,7 +66,7 @@ export class LeaseOperationRunner {
 
   /** Forgets the last failure and its backoff. */
   reset(): void {
-    this.failure = undefined;
+    this.#failure = undefined;
     this.#failures = 0;
     this.endBackoff();
   }
@@ -70,18 +76,18 @@ export class LeaseOperationRunner {
     this.#backoff = undefined;
   }
 
-  #failed(error: TrunklineError): void {
+  #failed(error: TrunklineError, calledMs: number): void {
     this.isInFlight = false;
-    const nowMs = this.deps.clock.monotonicMs();
-    if (!this.hasFailed) this.#failingSinceMs = nowMs;
+    // A source retries within a call, but a claim may have spent its time waiting for messages.
+    const failingSinceMs = this.operation === 'claim' ? this.deps.clock.monotonicMs() : calledMs;
+    if (propertyOf(error.details, 'isLeaderChange') !== true) this.#reportFromMs = -Infinity;
+    else if (!this.hasFailed) this.#reportFromMs = failingSinceMs + LEADER_CHANGE_MS;
+    this.#failure = `cannot ${this.operation} leases: ${error.message}`;
     this.#failures += 1;
     this.#backoff = this.deps.clock.after(backoffDelayMs(BACKOFF, this.#failures), () => {
       this.#backoff = undefined;
       this.deps.changed();
     });
-    const isLeaderChange = propertyOf(error.details, 'isLeaderChange') === true;
-    if (isLeaderChange && nowMs - this.#failingSinceMs < LEADER_CHANGE_MS) return;
-    this.failure = `cannot ${this.operation} leases: ${error.message}`;
-    this.deps.onError?.(this.operation, error);
+    if (this.failure !== undefined) this.deps.onError?.(this.operation, error);
   }
 }
