@@ -39,6 +39,11 @@ it('drops an erased job from its open page, and from the pages behind Back', asy
     await page.getByText('ada@example.com').waitFor({ state: 'detached' });
     expect(await page.locator('main').innerText()).not.toMatch(/ada@example|keepPayloads|Cancel|out of date/);
   }
+
+  // The explanation stays while the page polls again.
+  await open.route('**/api/queues/true.contacts/job?*', () => {});
+  await open.waitForRequest('**/api/queues/true.contacts/job?*');
+  expect(await open.locator('main').innerText()).toContain('was removed or erased');
 }, 180_000);
 
 it('says that a discard hides a letter, and hides it in another open page', async () => {

@@ -1,4 +1,5 @@
 import { QueryCache, QueryClient, type UseQueryResult, keepPreviousData, useQuery } from '@tanstack/react-query';
+import { useState } from 'react';
 import type { ConsoleStatus } from '../../../../libs/console/src/core/api-types.js';
 import { type ApiError, type Params, getJson, toApiError, withParams } from './client.js';
 
@@ -28,11 +29,26 @@ export interface ApiOptions {
   readonly keepPrevious?: boolean;
 }
 
+type ApiResult<T> = Pick<
+  UseQueryResult<T, ApiError>,
+  'data' | 'error' | 'isFetching' | 'isPlaceholderData' | 'refetch'
+>;
+
+/** A query without data clears its error during each reload, which would make a page blink. This keeps the error. */
+function useLastError<T>(query: UseQueryResult<T, ApiError>): ApiResult<T> {
+  const { data, error, errorUpdateCount, isPending, isFetching, isPlaceholderData, refetch } = query;
+  const [last, setLast] = useState(error);
+  if (error !== null && error !== last) setLast(error);
+  if (errorUpdateCount > 0 && (isPending || isPlaceholderData))
+    return { data: undefined, error: last, isFetching, isPlaceholderData: false, refetch };
+  return { data, error, isFetching, isPlaceholderData, refetch };
+}
+
 /** Loads a path under `/api` and keeps it fresh. After a failed reload other than a 404, `data` keeps its last value. */
-export function useApi<T>(target: string, options: ApiOptions = {}): UseQueryResult<T, ApiError> {
+export function useApi<T>(target: string, options: ApiOptions = {}): ApiResult<T> {
   const { params, refreshMs = REFRESH_MS, enabled = true, keepPrevious = false } = options;
   const url = withParams(target, params);
-  return useQuery<T, ApiError>({
+  const query = useQuery<T, ApiError>({
     queryKey: ['api', url],
     queryFn: ({ signal }) => getJson<T>(url, signal),
     refetchInterval: refreshMs,
@@ -40,6 +56,7 @@ export function useApi<T>(target: string, options: ApiOptions = {}): UseQueryRes
     enabled,
     ...(keepPrevious && { placeholderData: keepPreviousData }),
   });
+  return useLastError(query);
 }
 
 /** Reloads everything that {@link useApi} has on screen. */
@@ -53,8 +70,8 @@ const STATUS_QUERY = {
 };
 
 /** Polls the console's status. Only the shell calls this; screens use {@link useStatus}. */
-export function useStatusPolling(): UseQueryResult<ConsoleStatus, ApiError> {
-  return useQuery<ConsoleStatus, ApiError>({ ...STATUS_QUERY, refetchInterval: STATUS_REFRESH_MS });
+export function useStatusPolling(): ApiResult<ConsoleStatus> {
+  return useLastError(useQuery<ConsoleStatus, ApiError>({ ...STATUS_QUERY, refetchInterval: STATUS_REFRESH_MS }));
 }
 
 export function useStatus(): ConsoleStatus | undefined {

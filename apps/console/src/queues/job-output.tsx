@@ -47,7 +47,7 @@ export function JobOutput({ queue, job }: { readonly queue: string; readonly job
     refreshMs: isFollowing && FOLLOW_MS,
     keepPrevious: true,
   });
-  if (!query.isError && (query.data?.total ?? 0) === 0) return undefined;
+  if (query.error === null && (query.data?.total ?? 0) === 0) return undefined;
   return (
     <Card title="Output" description={isFollowing && 'New items appear as the job emits them.'} flush>
       <Loaded query={query}>

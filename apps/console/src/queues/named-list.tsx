@@ -28,7 +28,7 @@ export function NamedList<Item extends { readonly name: string }>({
   // Undefined until the user has typed, so that clearing a search does not remove the card under the cursor.
   const [q, setSearch] = useState<string>();
   const query = useApi<NamedPage<Item>>(path, { params: { after, q }, keepPrevious: true });
-  const isUnused = after === '' && q === undefined && !query.isError && (query.data?.items.length ?? 0) === 0;
+  const isUnused = after === '' && q === undefined && query.error === null && (query.data?.items.length ?? 0) === 0;
   if (isUnused && emptyText === undefined) return undefined;
   const search = (text: string): void => {
     setSearch(text);

@@ -22,21 +22,12 @@ function outageOf(status: ConsoleStatus | undefined, error: ApiError | null): Ou
   return { title: `The ${engine === undefined ? 'broker' : `${engine} server`} is unreachable.`, detail: reason };
 }
 
-/** The latest failure of the status poll. A query without data clears its error during each new attempt. */
-function useLastError(error: ApiError | null, isSuccess: boolean): ApiError | null {
-  const [last, setLast] = useState(error);
-  const current = isSuccess ? null : (error ?? last);
-  if (current !== last) setLast(current);
-  return current;
-}
-
 export function App(): ReactNode {
-  const status = useStatusPolling();
-  const error = useLastError(status.error, status.isSuccess);
+  const { data: status, error } = useStatusPolling();
   const [path] = useLocation();
   const [isHelpOpen, setHelpOpen] = useState(false);
   useShortcuts(() => setHelpOpen(true));
-  const outage = outageOf(status.data, error);
+  const outage = outageOf(status, error);
   const isConnected = outage === undefined;
   const wasConnected = useRef(true);
   useEffect(() => {
