@@ -7,7 +7,7 @@ import type { JobTopics } from './job-topics.js';
 const EXPIRE_JOBS =
   'set kafka({ expireJobs: true }) to leave the topic alone, whose retention then also deletes waiting jobs';
 
-/** A queue's topic that has records, and in which its workers have no position. */
+/** A queue's topic that has records, and that its workers have never joined. */
 interface UnreadTopic {
   readonly queue: string;
   readonly topic: string;

@@ -147,20 +147,25 @@ export class JobRetention {
     });
   }
 
-  /** Explains why one of a queue's topics, in which its workers have no position, may belong to another application. */
+  /** Explains why one of a queue's topics, which its workers have never joined, may belong to another application. */
   async #findForeignTopic(channels: readonly string[]): Promise<string | undefined> {
     const queue = channels[0]!;
     const candidates = channels.filter((name) => !isDelayLog(name) && !hasRole(name, 'schedule', 'schedules'));
-    const groupId = workersGroup(queue);
     for (const topic of await this.#topics.withoutSubscribers(candidates)) {
       const ranges = (await offsetRanges(this.#cluster, topic, {})).filter(({ start, end }) => start < end);
-      if (ranges.length === 0) continue;
-      const type = await groupTypeOf(this.#cluster, this.admin, groupId, READY_TIMEOUT_MS);
-      if ((await this.#positionsOf({ groupId, type })).some((position) => position.topic === topic)) continue;
+      if (ranges.length === 0 || (await this.#hasJoined(workersGroup(queue), topic))) continue;
       const problem = await foreignTopicProblem(this.client, this.#topics, { queue, topic, ranges });
       if (problem !== undefined) return problem;
     }
     return undefined;
+  }
+
+  /** A share group lists a topic from its first join, but Kafka stores its start offsets only after some finished jobs. */
+  async #hasJoined(groupId: string, topic: string): Promise<boolean> {
+    const type = await groupTypeOf(this.#cluster, this.admin, groupId, READY_TIMEOUT_MS);
+    if (type !== 'share') return (await this.#positionsOf({ groupId, type })).some((each) => each.topic === topic);
+    const listed = (await this.admin.shareGroups.describeOffsets([{ groupId }])).value(groupId);
+    return [...listed].some(([partition]) => partition.topic === topic);
   }
 
   async #positionsOf(group: TypedGroup): Promise<readonly GroupPosition[]> {

@@ -292,6 +292,29 @@ describeUnless(ownKafkaSkipReason, 'Apache Kafka', () => {
       await (await startWorker(Jobs, {}, 'none')).ran(30);
     });
 
+    it.each(['key', 'none'] as const)(
+      'restarts a worker with order %s that has had no job yet, on jobs without a type',
+      async (order) => {
+        const Jobs = queue(`idle-${order}`, json<number>());
+        const first = await startWorker(Jobs, {}, order);
+        await first.handler.ready();
+        await first.bus.drain(WAIT_MS);
+        await writeLedger(Jobs.name, undefined);
+        await (await startWorker(Jobs, {}, order)).ran(50);
+      },
+    );
+
+    it("starts no worker on another team's topic that has replaced the one of its share group", async () => {
+      const Jobs = queue('replaced', json<number>());
+      const first = await startWorker(Jobs, {}, 'none');
+      await first.handler.ready();
+      await first.bus.drain(WAIT_MS);
+      (await cluster.admin.topics.delete([Jobs.name])).check();
+      await until('the topic is created again', () => createTopic(Jobs.name, FOREVER).then(() => true), WAIT_MS);
+      await writeLedger(Jobs.name, undefined);
+      await expect(startWorker(Jobs, {}, 'none')).rejects.toThrow('lacks the header');
+    });
+
     it('starts a worker whose offsets have expired on jobs without a type, because it has checkpoints', async () => {
       const Jobs = queue('untyped', json<number>());
       const first = await startWorker(Jobs);
