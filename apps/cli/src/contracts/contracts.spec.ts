@@ -34,6 +34,19 @@ afterAll(async () => {
 });
 
 describe('--contracts', () => {
+  it.each([
+    [[], 'durations'],
+    [['--header', 'ce_type=own'], 'own'],
+  ])('gives a job the type that a first worker on Apache Kafka requires (%j)', async (options, type) => {
+    const other = await EmbeddedBroker.start({ memory: true, listeners: 'PLAINTEXT://127.0.0.1:0' });
+    await using cleanup = new AsyncDisposableStack();
+    cleanup.defer(() => other.close());
+    const operator = new TestCli(() => other.bootstrap);
+    await operator.output('topics', 'create', 'durations');
+    await operator.output('produce', 'durations', '"1s"', ...options, ...CONTRACTS);
+    expect(await operator.output('consume', 'durations', '-n', '1', '--format', '%{ce_type}')).toBe(type);
+  });
+
   it('sends JSON as protobuf, and shows messages and dead letters as JSON', async () => {
     await cli.output('produce', 'durations', '"90s"', ...CONTRACTS);
     await cli.output('produce', 'durations', '"-1s"', '--delay', '1ms', ...CONTRACTS);

@@ -48,6 +48,9 @@ export async function produce(
   if (events !== undefined && kind !== undefined)
     for (const key of new Set([HEADER.eventKind, events.kindHeader ?? HEADER.eventKind]))
       headers.push({ key, value: utf8(kind) });
+  // On Apache Kafka, a queue's first worker recognizes its topic by this header. A delayed job gets it from the bus.
+  if (converter?.contract?.kind === 'queue' && options.delay === undefined && !new Map(header).has(HEADER.ceType))
+    headers.push({ key: HEADER.ceType, value: utf8(converter.contract.name) });
   const route = await jobRoute(session, topic, events === undefined ? options : withoutKind);
   const given = new Set(headers.map(({ key }) => key));
   const partitions = await requireTopic(session, route?.queue ?? topic, options.partition);
