@@ -38,7 +38,7 @@ export function processOf(service = 'shop', options: Partial<BusOptions> = {}): 
   const { clock, store } = world;
   const engine = new MemoryEngine({ store, clock });
   const rates = engine.capabilities.rates!;
-  const spend = rates.spend!;
+  const { spend } = rates;
   const slowSpend: typeof spend = async (request) => {
     server.requests += 1;
     if (server.latencyMs > 0) await sleep(clock, server.latencyMs / 2);

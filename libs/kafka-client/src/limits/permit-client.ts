@@ -7,8 +7,6 @@ import { KafkaError } from '../error.js';
 const RETRY_DELAYS_MS = [0, 20, 100, 250, 500];
 /** Short enough to try another broker several times within a lease. */
 const REQUEST = { connectionName: 'permits', timeoutMs: 3_000 };
-/** The first version of RatePermit that has `spend`. */
-export const SPEND_VERSION = 1;
 
 interface Routed {
   readonly errorCode: number;
@@ -26,8 +24,7 @@ export class PermitClient {
   async acquireRatePermit(
     request: RatePermitRequest,
   ): Promise<{ readonly acquired: boolean; readonly nextMs: number }> {
-    const options = request.spend ? { ...REQUEST, versionMin: SPEND_VERSION } : REQUEST;
-    return await this.#send(request.groupId, (to) => this.cluster.request(to, RatePermit, request, options));
+    return await this.#send(request.groupId, (to) => this.cluster.request(to, RatePermit, request, REQUEST));
   }
 
   /** Resolves with the number of further permits. */

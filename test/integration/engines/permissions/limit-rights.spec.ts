@@ -76,6 +76,6 @@ it('reads and ends a hold only under a plan that manages the limit', async () =>
   await applyPlan(planned);
   await until('the right applies', async () => (await bus.hold(Crm).untilMs()) === undefined, WAIT_MS);
   const { spend } = engine.capabilities.rates!;
-  await spend!({ group: 'trunkline.limit.crm', name: 'paid/', mode: 'hold', spendMs: 3_600_000, slackMs: 0 });
+  await spend({ group: 'trunkline.limit.crm', name: 'paid/', mode: 'hold', spendMs: 3_600_000, slackMs: 0 });
   expect(await bus.hold(Crm).end()).toBe(true);
 }, 90_000);

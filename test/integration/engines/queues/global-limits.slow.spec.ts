@@ -39,7 +39,7 @@ describe('global limits on three brokers', () => {
         leaseMs: HOUR_MS,
       });
     const spend = (name: string, mode: 'try' | 'hold', spendMs: number) =>
-      engine.capabilities.rates!.spend!({ group: 'trunkline.limit.model', name, mode, spendMs, slackMs: 1_000 });
+      engine.capabilities.rates!.spend({ group: 'trunkline.limit.model', name, mode, spendMs, slackMs: 1_000 });
     await send('jobs', 'first');
     await until('the rate is used up', async () => (await take()).nextMs > 0);
     expect(await acquire('a', 0, 2)).toBe(2);
@@ -69,6 +69,6 @@ describe('global limits on three brokers', () => {
       /count must be from 1/,
     );
     const spend = { group: 'g', name: '', mode: 'charge', spendMs: NaN, slackMs: 0 } as const;
-    await expect(engine.capabilities.rates!.spend!(spend)).rejects.toThrow(/spendMs must be from 0 to 86400000/);
+    await expect(engine.capabilities.rates!.spend(spend)).rejects.toThrow(/spendMs must be from 0 to 86400000/);
   });
 });

@@ -90,7 +90,7 @@ export function describeNamedLimits(kit: Kit): void {
     const { spend } = (await kit.engine()).capabilities.rates!;
     const probe = { group: `trunkline.limit.${rate.limit.name}`, spendMs: 0, slackMs: 0, mode: 'try' } as const;
     for (const name of ['paid/ada', 'held/ada'])
-      await until('the hold is stored', async () => !(await spend!({ ...probe, name })).isAcquired, WAIT_MS);
+      await until('the hold is stored', async () => !(await spend({ ...probe, name })).isAcquired, WAIT_MS);
     for (const key of ['ada/1', 'bob/1']) await shop.enqueue(others, 0, { key });
     await until('the other service names the hold', () => /SlowDown holds/.test(second.health().notice ?? ''), WAIT_MS);
     expect(await atLeast(1, seen)).toEqual(['bob']);

@@ -17,7 +17,7 @@ export function describeSpends(kit: Kit): void {
   /** Spends from the group's limit through a new engine, as another process would. The slack is two hours. */
   async function connect(group: string): Promise<Spend> {
     const { rates } = (await kit.engine()).capabilities;
-    return (mode, spendMs, rest) => rates!.spend!({ group, name: '', slackMs: 2 * HOUR_MS, mode, spendMs, ...rest });
+    return (mode, spendMs, rest) => rates!.spend({ group, name: '', slackMs: 2 * HOUR_MS, mode, spendMs, ...rest });
   }
 
   describe('the debt of a named limit', () => {

@@ -20,7 +20,7 @@ describeUnless(whyLeftOut('redis-server'), 'the debt of a named limit on Redis',
   });
 
   const spend = (name: string, mode: GlobalSpend['mode'], spendMs: number) =>
-    engine.capabilities.rates!.spend!({ group: 'g', name, mode, spendMs, slackMs: 0 });
+    engine.capabilities.rates!.spend({ group: 'g', name, mode, spendMs, slackMs: 0 });
 
   it('does not grow when the clock steps back', async () => {
     server.cli('set', 'tl:{g}:debt:stepped', `${HOUR_MS} ${Date.now() + 5 * HOUR_MS}`);
