@@ -28,9 +28,10 @@ export function enqueue(
     return store.send(job, queue, options, id);
   };
   const dropped = store.open?.dropped;
-  if (!isTracked(queue)) return send.to(dropped?.outputFor(id, output, immediately) ?? output);
+  if (!isTracked(queue)) return send.to(dropped?.outputFor(id, options, output, immediately) ?? output);
   const outputIn = (inOrder: InOrder): Output =>
-    dropped?.outputFor(id, output, inOrder) ?? ((job) => inOrder(() => output(job), job.message.value?.byteLength));
+    dropped?.outputFor(id, options, output, inOrder) ??
+    ((job) => inOrder(() => output(job), job.message.value?.byteLength));
   const sending = store.orderOf(queue).enqueue(options, id!, (inOrder) => send.to(outputIn(inOrder)));
   if (options.set !== undefined) store.open?.members.add(options.set, sending);
   return sending;

@@ -87,7 +87,9 @@ export interface FeatureContext {
   readonly members: PendingMembers;
   readonly unread: UnreadJobs;
   /** Deletes the large payload of an enqueue that adds no job. Undefined for a bus without `claims`. */
-  readonly dropped: { outputFor(id: string | undefined, send: Output, inOrder: InOrder): Output } | undefined;
+  readonly dropped:
+    | { outputFor(id: string | undefined, options: TrackedEnqueueOptions, send: Output, inOrder: InOrder): Output }
+    | undefined;
 }
 
 /** The operations of `QueueJobs` that every store has. */

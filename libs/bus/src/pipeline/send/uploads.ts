@@ -5,18 +5,25 @@ import { errorMessage } from '../../core/errors/thrown-value.js';
 import { type ClaimTicket, completeTicketOf, keepsJobPayloads } from '../../core/messages/claims.js';
 import type { PreparedMessage } from './message-builder.js';
 
+interface Upload {
+  readonly queue: string;
+  readonly ticket: ClaimTicket;
+  /** Whether the send interceptors have tried the send only once so far. */
+  readonly isOnlyTry: () => boolean;
+}
+
 /**
  * Knows the jobs whose payloads this bus has put into the claim store. A ticket in the headers does not prove that,
  * because an interceptor may have copied it from another message.
  */
 export class Uploads {
-  readonly #uploads = new WeakMap<PreparedMessage, { readonly queue: string; readonly ticket: ClaimTicket }>();
+  readonly #uploads = new WeakMap<PreparedMessage, Upload>();
 
   constructor(private readonly deps: Pick<BusContext, 'claims' | 'logger'>) {}
 
-  add(job: PreparedMessage, queue: string): void {
+  add(job: PreparedMessage, queue: string, isOnlyTry: Upload['isOnlyTry']): void {
     const ticket = completeTicketOf(job.message.headers);
-    if (ticket !== undefined) this.#uploads.set(job, { queue, ticket });
+    if (ticket !== undefined) this.#uploads.set(job, { queue, ticket, isOnlyTry });
   }
 
   /** Undefined unless the job's payload was uploaded for it. */
@@ -24,10 +31,13 @@ export class Uploads {
     return this.#uploads.get(job)?.ticket;
   }
 
-  /** Deletes the payload of a job that was not added. Never rejects. */
+  /**
+   * Deletes the payload of a job that was not added. Never rejects. The payload stays if an interceptor has tried the send
+   * again, because the tries share their headers, and another one may yet add the job with this ticket.
+   */
   async remove(job: PreparedMessage): Promise<void> {
     const upload = this.#uploads.get(job);
-    if (upload === undefined) return;
+    if (upload === undefined || !upload.isOnlyTry()) return;
     const { queue, ticket } = upload;
     const owner = keepsJobPayloads(this.deps) ? queue : undefined;
     await this.#remove(queue, ticket, owner, 'payload of a job that was not added');

@@ -1,11 +1,12 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
-import { silentLogger } from '@trunkline/kernel';
+import { silentLogger, sleep } from '@trunkline/kernel';
 import { BusWorld, TestClaims } from '@trunkline/test-support';
 import { unavailable } from '../../../test/remote-bus.js';
 import { text } from '../../core/contracts/codec.js';
 import { queue } from '../../core/contracts/contract.js';
 import type { BusEngine } from '../../core/engine.js';
+import type { SendInterceptor } from '../../core/interceptor.js';
 import type { BusOptions } from '../../core/options/bus-options.js';
 import { wrapEngine } from '../../core/wrap-engine.js';
 
@@ -51,6 +52,27 @@ it('keeps the payload that the concurrent tries of an interceptor share', async 
     sendInterceptors: [(next) => (exchange) => Promise.all([next(exchange), next(exchange)])],
   });
   await bus.enqueue(Pages, 'page', { dedupeId: 'a', dedupeMs: 60_000 });
+  expect(await handledPages()).toEqual(['page']);
+});
+
+it("keeps the payload of an erased run's send that an interceptor's pending try shares", async () => {
+  const Imports = queue('imports', text(), { tracked: true });
+  const admin = await sender();
+  const hedge: SendInterceptor = (next) => async (exchange) => {
+    const first = next(exchange);
+    await sleep(world.clock, 10);
+    await admin.tenant(Imports, 'ada').erase();
+    return await next(exchange).finally(() => first);
+  };
+  const bus = await sender(
+    { sendInterceptors: [hedge] },
+    (inner) => (messages) => sleep(world.clock, 500).then(() => inner.publish(messages)),
+  );
+  const [plain, codes] = [queue(Pages.name, text()), [] as string[]];
+  bus.work(Imports, () => bus.enqueue(plain, 'page', { tenant: 'ada' }).catch(({ code }) => void codes.push(code)));
+  await admin.enqueue(Imports, 'import', { tenant: 'ada' });
+  await world.pass(1_000);
+  expect(codes).toEqual(['JOB_CANCELLED']);
   expect(await handledPages()).toEqual(['page']);
 });
 

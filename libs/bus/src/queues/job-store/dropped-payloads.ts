@@ -2,6 +2,7 @@ import { hiddenChannelProblem, subscriberProbe } from '../../core/companion-chan
 import type { BusEngine } from '../../core/engine.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import { completeTicketOf } from '../../core/messages/claims.js';
+import type { TrackedEnqueueOptions } from '../../core/options/send-options.js';
 import type { EngineQueue } from '../../core/port/job-store.js';
 import { hasHadSubscriber } from '../../core/topic-of-group.js';
 import type { PreparedMessage } from '../../pipeline/send/message-builder.js';
@@ -23,42 +24,35 @@ interface DroppedPayloadsDependencies {
 export class DroppedPayloads {
   constructor(private readonly deps: DroppedPayloadsDependencies) {}
 
-  /**
-   * The output for one `enqueue` of the job `id`, which runs `send` through `inOrder`. If an interceptor tries again, the
-   * payloads stay, because the tries share their headers and an earlier one may yet add the job.
-   */
-  outputFor(id: string | undefined, send: Output, inOrder: InOrder): Output {
-    let tries = 0;
-    return (job) => {
-      tries += 1;
-      if (this.deps.uploads.ticketOf(job) === undefined) return inOrder(() => send(job), job.message.value?.byteLength);
-      return this.#sendUploaded(job, id, { send, inOrder, isOnlyTry: () => tries === 1 });
+  /** The output for one `enqueue` of the job `id`, which runs `send` through `inOrder`. */
+  outputFor(id: string | undefined, options: TrackedEnqueueOptions, send: Output, inOrder: InOrder): Output {
+    const sendUploaded = async (job: PreparedMessage): Promise<unknown> => {
+      let sending: Promise<unknown> | undefined;
+      const ordered = inOrder(() => (sending = Promise.try(send, job)));
+      const [{ status }] = await Promise.allSettled([ordered]);
+      // An enqueue that succeeds without a send was merged with another one of its id.
+      const isUnused = sending === undefined ? status === 'fulfilled' : await this.#isUnused(job, id, options, sending);
+      if (isUnused) await this.deps.uploads.remove(job);
+      return await ordered;
     };
+    return (job) =>
+      this.deps.uploads.ticketOf(job) === undefined
+        ? inOrder(() => send(job), job.message.value?.byteLength)
+        : sendUploaded(job);
   }
 
-  async #sendUploaded(
+  async #isUnused(
     job: PreparedMessage,
     id: string | undefined,
-    {
-      send,
-      inOrder,
-      isOnlyTry,
-    }: { readonly send: Output; readonly inOrder: InOrder; readonly isOnlyTry: () => boolean },
-  ): Promise<unknown> {
-    let sending: Promise<unknown> | undefined;
-    const ordered = inOrder(() => (sending = Promise.try(send, job)));
-    const [{ status }] = await Promise.allSettled([ordered]);
-    // An enqueue that succeeds without a send was merged with another one of its id.
-    const isUnused = sending === undefined ? status === 'fulfilled' : await this.#isUnused(job, id, sending);
-    if (isUnused && isOnlyTry()) await this.deps.uploads.remove(job);
-    return await ordered;
-  }
-
-  async #isUnused(job: PreparedMessage, id: string | undefined, sending: Promise<unknown>): Promise<boolean> {
+    options: TrackedEnqueueOptions,
+    sending: Promise<unknown>,
+  ): Promise<boolean> {
     const isFull = (reason: unknown): boolean => reason instanceof TrunklineError && reason.code === 'QUEUE_FULL';
     if (!(await sending.then((isAdded) => isAdded === false, isFull))) return false;
-    // Unlike a duplicate by `dedupeMs`, any other dropped job is in the queue's log, where an erasure finds its ticket.
-    return job.message.dedupe !== undefined || !(await this.#mayBeRead(job, id).catch(() => true));
+    // A duplicate by `dedupeMs` never enters the queue's log. A job that is dropped for its id or set does, and the store
+    // does not report which of these was the reason.
+    const isDuplicate = job.message.dedupe !== undefined && options.id === undefined && options.set === undefined;
+    return isDuplicate || !(await this.#mayBeRead(job, id).catch(() => true));
   }
 
   /**

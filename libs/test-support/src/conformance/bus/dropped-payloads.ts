@@ -4,12 +4,14 @@ import { type Kit, atLeast } from '../kit.js';
 import { TRACKED } from './job-repairs.js';
 import { queueWithClaims } from './removed-payloads.js';
 
+const ONCE = { dedupeId: 'a', dedupeMs: 60_000 };
+
 export function describeDroppedPayloads(kit: Kit): void {
   describe('the large payload of a job that is not added', () => {
     it.each([true, false])('is deleted for a duplicate, with tracked: %s', async (tracked) => {
       const { pages, admin, claims, warnings } = await queueWithClaims(kit);
       const contract = tracked ? pages : (queue(pages.name, text()) as typeof pages);
-      for (const page of ['first', 'second']) await admin.enqueue(contract, page, { dedupeId: 'a', dedupeMs: 60_000 });
+      for (const page of ['first', 'second']) await admin.enqueue(contract, page, ONCE);
       expect({ texts: claims.texts, warnings }).toEqual({ texts: ['first'], warnings: [] });
     });
 
@@ -36,14 +38,26 @@ export function describeDroppedPayloads(kit: Kit): void {
       expect({ runs, texts: claims.texts }).toEqual({ runs: [kept], texts: [] });
     });
 
-    it("stays for a subscriber of the queue's topic", async () => {
+    it.each([{}, ONCE])("stays for a subscriber of the queue's topic, with %j", async (options) => {
       const { pages, admin, claims } = await queueWithClaims(kit);
       const [auditor, seen] = [kit.bus('auditor', { claims }), [] as string[]];
       await admin.enqueue(pages, 'first', { id: 'a' });
       auditor.subscribe(topic(pages.name, text()), (page) => void seen.push(page), { from: 'earliest' });
       await auditor.start();
-      await admin.enqueue(pages, 'taken', { id: 'a' });
+      await admin.enqueue(pages, 'taken', { id: 'a', ...options });
       expect(claims.texts).toEqual(['first', 'taken']);
+    });
+
+    it.each([{}, ONCE])('stays for a member of a cancelled set, with %j', async (options) => {
+      const { pages, admin, work } = await queueWithClaims(kit, { keepPayloads: true });
+      await work().ready();
+      await admin.enqueue(pages, 'first', { set: 'import', delayMs: 60_000 });
+      await admin.jobSet(pages, 'import').cancel();
+      const { id } = await admin.enqueue(pages, 'late', { set: 'import', ...options });
+      expect(await admin.job(pages, id).status({ payload: true })).toMatchObject({
+        state: 'cancelled',
+        payload: 'late',
+      });
     });
   });
 }
