@@ -5,8 +5,8 @@ import type { JobWorker, LeaseReference } from '../../../core/port/job-store.js'
 const REPORT_AFTER_MS = 20;
 
 /**
- * Shows a leased job as `waiting` in the store while it waits for a permit, so that purges, tenant rates and `maxWaiting`
- * see it.
+ * Shows a leased job as `waiting` in the store while it waits for a permit or a slot, so that purges, tenant rates and
+ * `maxWaiting` see it.
  */
 export class PermitWait {
   readonly #timer: Timer;
