@@ -1,5 +1,6 @@
 import type { Delivery, OwnedPartition } from '../core/engine.js';
 import type { FinishedMessages } from '../core/port/finished-messages.js';
+import { ProgressCursor } from '../engine-kit/partitions/progress-cursor.js';
 
 /** An open range covers this much time in advance, so that its partition writes at most once in this time. */
 const RESERVED_MS = 300_000;
@@ -37,7 +38,7 @@ export interface KindsCheckpoint {
   readonly wantedSinceMs?: number;
 }
 
-type EventPosition = Pick<Delivery, 'offset' | 'timestampMs'>;
+type EventPosition = Pick<Delivery, 'offset' | 'timestampMs' | 'key'>;
 type Owner = Pick<OwnedPartition, 'finishedUntil' | 'inherited'>;
 
 export function isKindsCheckpoint({ ranges = [], redriven = [], wantedSinceMs = 0 }: KindsCheckpoint): boolean {
@@ -52,6 +53,25 @@ export function includes(range: SkippedRange, { offset, timestampMs }: EventPosi
   return offset >= range.from && timestampMs >= range.sinceMs && timestampMs <= range.untilMs;
 }
 
+/** Returns a test of whether an event is among the finished ones. Pass it the partition's events in offset order. */
+export function finishedTest({ position, ...progress }: FinishedMessages): (event: EventPosition) => boolean {
+  const cursor = new ProgressCursor({ ...progress, retries: [] });
+  return (event) => event.offset < position || (event.offset < cursor.end && cursor.isFinished(event));
+}
+
+/** Whether a delivered event was finished before a range was opened. Its group has then been moved back to run it again. */
+export function isReplayed({ atOpen }: SkippedRange, event: EventPosition): boolean {
+  return atOpen !== undefined && finishedTest(atOpen)(event);
+}
+
+function finishedBefore(end: number, { position, finished, summary }: FinishedMessages): FinishedMessages {
+  return {
+    position: Math.min(position, end),
+    finished: finished.flatMap(({ from, until }) => (from < end ? { from, until: Math.min(until, end) } : [])),
+    ...(summary && { summary: { ...summary, until: Math.min(summary.until, end) } }),
+  };
+}
+
 export function openRangeOf(ranges: readonly SkippedRange[], kind: string): SkippedRange | undefined {
   return ranges.find((range) => range.kind === kind && range.until === undefined);
 }
@@ -60,10 +80,11 @@ export function openRangeOf(ranges: readonly SkippedRange[], kind: string): Skip
 export function widened(
   ranges: readonly SkippedRange[],
   kind: string,
-  { offset, timestampMs }: EventPosition,
+  event: EventPosition,
   nowMs: number,
   { finishedUntil, inherited }: Owner,
 ): SkippedRange[] {
+  const { offset, timestampMs } = event;
   const untilMs = Math.max(nowMs, timestampMs) + RESERVED_MS;
   const atOpen = inherited.position < finishedUntil ? inherited : undefined;
   const open = openRangeOf(ranges, kind) ?? { kind, from: offset, sinceMs: timestampMs, untilMs, atOpen };
@@ -71,8 +92,7 @@ export function widened(
     ...open,
     from: Math.min(open.from, offset),
     sinceMs: Math.min(open.sinceMs, timestampMs),
-    // Only a replay goes back before that position, and it wants the finished events again.
-    ...(offset < (open.atOpen?.position ?? 0) && { atOpen: undefined }),
+    ...(open.atOpen && isReplayed(open, event) && { atOpen: finishedBefore(offset, open.atOpen) }),
   };
   return [...ranges.filter((range) => range !== open), own].map((range) =>
     range.until === undefined ? { ...range, untilMs: Math.max(range.untilMs, untilMs) } : range,
@@ -83,7 +103,9 @@ export function widened(
 export function closed(range: SkippedRange, { finishedUntil, inherited }: Owner): SkippedRange[] {
   const until = Math.min(range.until ?? Infinity, finishedUntil);
   const hasUnfinished = range.until === undefined && inherited.position < until;
-  return range.from < until ? [{ ...range, until, ...(hasUnfinished && { atClose: inherited }) }] : [];
+  // Release 0.11.0 leaves `atOpen` unchanged when a replay extends the range to before its position.
+  const replayed = range.from < (range.atOpen?.position ?? 0) && { atOpen: undefined };
+  return range.from < until ? [{ ...range, until, ...replayed, ...(hasUnfinished && { atClose: inherited }) }] : [];
 }
 
 /** Divides a range into the events before `cutMs` and the others. */

@@ -6,6 +6,7 @@ import { text } from '../core/contracts/codec.js';
 import { topic } from '../core/contracts/contract.js';
 import type { SubscribeOptions } from '../core/options/handler-options.js';
 import { fixed } from '../core/options/retry.js';
+import { closed } from './skipped-ranges.js';
 
 const DAY_MS = 86_400_000;
 
@@ -56,6 +57,15 @@ async function stopForTwoDays(bus: Bus): Promise<void> {
   isBlocked = false;
 }
 
+async function replayWithoutRefunds(target: 'earliest' | Date): Promise<void> {
+  const restored = await deploy(false);
+  const group = restored.group(Orders);
+  await group.pause();
+  await Promise.all([group.moveTo(target), world.pass(5_000)]);
+  await Promise.all([group.resume(), world.pass(3_000)]);
+  await restored.close();
+}
+
 // With 600 events, the progress has a summary beside its ranges.
 describe.each([6, 600])('%i refunds, of which every other one has a blocked key', (length) => {
   const keys = Array.from({ length }, (_, at) => (at % 2 === 0 ? 'ada' : `key-${at}`));
@@ -81,19 +91,35 @@ describe.each([6, 600])('%i refunds, of which every other one has a blocked key'
   });
 });
 
-it('runs handled events again if their group is replayed after the rollback', async () => {
+it.each([
+  ['bob', 'ada', 'cy'],
+  ['ada', 'bob', 'cy'],
+])('runs handled events again if their group is replayed after the rollback: %s, %s, %s', async (...keys) => {
   const first = await deploy(true);
-  const ids = await refund(shop, ['bob', 'ada', 'cy']);
+  const ids = await refund(shop, keys);
   await stopForTwoDays(first);
-  const restored = await deploy(false);
-  const group = restored.group(Orders);
-  await group.pause();
-  await Promise.all([group.moveTo('earliest'), world.pass(5_000)]);
-  await Promise.all([group.resume(), world.pass(3_000)]);
-  await restored.close();
+  await replayWithoutRefunds('earliest');
   paid = [];
   await deploy(true);
   expect(paid.toSorted()).toEqual(ids.toSorted());
+});
+
+it('runs only the replayed events again if the replay starts after the blocked one', async () => {
+  const first = await deploy(true);
+  await refund(shop, ['ada', 'bob']);
+  const replayed = new Date(world.clock.nowMs());
+  await refund(shop, ['cy']);
+  await stopForTwoDays(first);
+  await replayWithoutRefunds(replayed);
+  await deploy(true);
+  expect(paid.toSorted()).toEqual(['ada refund 0', 'bob refund 1', 'cy refund 0', 'cy refund 0']);
+});
+
+it('runs the events of a replay that release 0.11.0 has added to a range', () => {
+  const atOpen = { position: 5, finished: [{ from: 6, until: 9 }] };
+  const range = { kind: 'refunded', from: 0, sinceMs: 0, untilMs: 1, atOpen };
+  const owner = { finishedUntil: 9, inherited: { position: 9, finished: [] } };
+  expect(closed(range, owner)).toEqual([{ ...range, until: 9, atOpen: undefined }]);
 });
 
 it('leaves a dead letter between two skipped events to its redrive', async () => {
