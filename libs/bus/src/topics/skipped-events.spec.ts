@@ -374,3 +374,21 @@ it.each([
     skipped: { refunded: 1 },
   });
 });
+
+it("closes a range after an outage, in a release with only the topic's handler", async () => {
+  const old = await deploy('unaware');
+  await publish('Refunded', 'skipped');
+  await old.close();
+  checkpointError = new TrunklineError('ENGINE_UNAVAILABLE', 'no leader');
+  const plain = create();
+  plain.subscribe(topic('orders', text(), topicOptions), (id) => void placed.push(id));
+  await plain.start();
+  await publish('Refunded', 'handled');
+  await world.pass(MINUTE_MS);
+  expect({ placed, status: plain.health().status }).toEqual({ placed: ['handled'], status: 'down' });
+  checkpointError = undefined;
+  await world.pass(3_000);
+  expect(plain.health().status).toBe('up');
+  await replace(plain, 'handling');
+  expect(refunds).toEqual(['skipped']);
+});

@@ -24,7 +24,7 @@ export interface SkippedRange {
   readonly isNewKind?: true;
   /** What was finished before the range was opened, and so was not skipped in it. Absent if no such event is in it. */
   readonly atOpen?: FinishedMessages | undefined;
-  /** What was finished when the range was closed. The handler gets the other events from the topic. Absent if none is in it. */
+  /** What was finished when the range was closed. The handler gets the other events from the topic. It may be absent if none is in it. */
   readonly atClose?: FinishedMessages | undefined;
 }
 

@@ -122,6 +122,39 @@ it('runs the events of a replay that release 0.11.0 has added to a range', () =>
   expect(closed(range, owner)).toEqual([{ ...range, until: 9, atOpen: undefined }]);
 });
 
+describe('a release with a handler of the topic, and no kinds', () => {
+  async function runWithoutKinds(key: string): Promise<void> {
+    const bus = world.bus('billing');
+    bus.subscribe(topic('orders', text(), { partitions: 1 }), (id) => void paid.push(`topic: ${id}`));
+    await bus.start();
+    await refund(shop, [key]);
+    expect(bus.health().status).toBe('up');
+    await bus.close();
+  }
+
+  it.each(['earliest', 'latest', null] as const)(
+    "leaves only the skipped events to the kind's handler, with from: %s",
+    async (from) => {
+      const old = await deploy(false);
+      await refund(shop, ['bob']);
+      await old.close();
+      await runWithoutKinds('cy');
+      await world.pass(DAY_MS / 2);
+      await deploy(true, from);
+      expect(paid).toEqual(['topic: cy refund 0', 'bob refund 0']);
+    },
+  );
+
+  it("does not make a later handler with from: 'latest' run old events", async () => {
+    await runWithoutKinds('cy');
+    const old = await deploy(false);
+    await refund(shop, ['bob']);
+    await stopForTwoDays(old);
+    await deploy(true, 'latest');
+    expect(paid).toEqual(['topic: cy refund 0']);
+  });
+});
+
 it('leaves a dead letter between two skipped events to its redrive', async () => {
   const old = await deploy(false);
   const ids = await refund(shop, ['bob']);

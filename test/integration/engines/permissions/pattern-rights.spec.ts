@@ -132,3 +132,18 @@ it('keeps reading its other topics after a restart, if it may not use the group 
   bus.start().catch(() => {}); // The denied topic fails the start, but only after a minute.
   expect(await handledOf('old')).toEqual([]);
 });
+
+it.each([{}, { from: 'earliest' }] as const)(
+  'runs an event with a kind, and logs no warning, with %j',
+  async (from) => {
+    await allow('group', `${prefix}.`, 'read');
+    await shop.publish(topicOf('old').eventKind('placed', text()), 'old 1', { key: 'ada' });
+    const bus = new Bus({ service: 'billing', engine: engineOf('billing'), logger, ...ports });
+    services.push(bus);
+    const pattern = topicPattern(new RegExp(String.raw`^${prefix}\.\w+$`), text());
+    bus.subscribe(pattern, (event) => void seen.push(event), from);
+    await bus.start();
+    expect(await handledOf('old')).toEqual(['old 1']);
+    expect({ status: bus.health().status, warnings: logger.messages('warn') }).toEqual({ status: 'up', warnings: [] });
+  },
+);
