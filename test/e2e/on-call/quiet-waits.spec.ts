@@ -39,6 +39,11 @@ const CASES: readonly Case[] = [
     fired: { 9: [], 14: ['FallingBehind sync'] },
   },
   {
+    name: 'a hold of an hour warns, although its few jobs wait in the worker',
+    series: { [BACKLOG]: () => 3, [HOLDS]: one, [`trunkline_limit_held{${SYNC}}`]: one },
+    fired: { 9: [], 14: ['FallingBehind sync'] },
+  },
+  {
     name: 'a busy queue whose provider refuses a request every few minutes does not warn',
     series: { [BACKLOG]: () => 16, [HOLDS]: (at) => Math.floor(at / 3), [HANDLED]: (at) => 600 * at },
     fired: { 20: [] },

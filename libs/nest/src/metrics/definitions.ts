@@ -112,6 +112,13 @@ export const METRICS: readonly MetricDefinition[] = [
   limitCounter('trunkline_limit_holds_total', 'Holds that a handler started with SlowDown', 'holds'),
   handlerMetric(
     'gauge',
+    'trunkline_limit_held',
+    '1 while a SlowDown holds the handler or any name of its rate.by, otherwise 0',
+    ({ holds, isHeld }) => (holds === undefined ? undefined : Number(isHeld === true)),
+    'max',
+  ),
+  handlerMetric(
+    'gauge',
     'trunkline_limit_oldest_postponed_seconds',
     'How long the oldest job has waited that a worker gave back to the store to wait for a rate limit',
     ({ oldestPostponed: job }) => job && Math.max(0, Date.now() - job.sinceMs) / 1_000,

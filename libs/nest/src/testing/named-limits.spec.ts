@@ -72,8 +72,10 @@ it('holds a limit in virtual time, stays up, logs nothing, and counts the waits 
   expect(await health.check('bus')).toMatchObject({ bus: { status: 'up' } });
   expect(await read('trunkline_limit_holds_total')).toContainEqual(sample('embed', 1));
   expect(await read('trunkline_limit_waits_total')).toContainEqual(sample('edited', 1));
+  expect(await read('trunkline_limit_held')).toContainEqual(expect.objectContaining({ value: 1 }));
   await testBus.time.advance(5_000);
   expect(embedder.tokens.toSorted((a, b) => a - b)).toEqual([1, 2, 3]);
+  expect(await read('trunkline_limit_held')).not.toContainEqual(expect.objectContaining({ value: 1 }));
   expect(logged).not.toHaveBeenCalled();
 });
 
