@@ -160,7 +160,7 @@ describe('queues', () => {
 
   it("limits each customer's requests, and keeps their batches apart", async () => {
     const requests: { customerId: string | undefined; contacts: limits.Contact[] }[] = [];
-    const crm: limits.CrmClient = {
+    const crm: Pick<limits.CrmClient, 'upsert'> = {
       upsert: async (customerId, contacts) => void requests.push({ customerId, contacts }),
     };
     const { test, bus } = await start(limits.ContactsWorker, { provide: limits.CrmClient, useValue: crm });
