@@ -1,5 +1,6 @@
 // Collects the type declarations that the entry points of the `trunkline` package reach.
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { posix } from 'node:path';
 
 /** A line that is not part of a comment. */
@@ -29,12 +30,34 @@ export function collectDeclarations(entries) {
       const path = posix.relative(posix.dirname(shippedPath(file)), shippedPath(target)).replace(/\.d\.ts$/, '.js');
       return `${keyword}${quote}${path.startsWith('.') ? path : `./${path}`}${quote}`;
     };
-    const text = readFileSync(file, 'utf8')
+    const text = withoutInternals(readFileSync(file, 'utf8'))
       .replace(/^\/\/# sourceMappingURL=.*$/m, '')
       .replaceAll(CODE_LINE, (line) => line.replaceAll(SPECIFIER, rewrite));
     files.set(shippedPath(file), text);
   }
   return { files, packages };
+}
+
+/**
+ * Removes the members that are marked `@internal`. The workspaces' own declarations keep them, because the workspaces
+ * use each other's internals, and `nest build` and the linter check them against those files.
+ *
+ * @param {string} declarations
+ * @returns {string}
+ */
+function withoutInternals(declarations) {
+  if (!declarations.includes('@internal')) return declarations;
+  // An import would scan the compiler's 9 MB for its exports.
+  const ts = createRequire(import.meta.url)('typescript');
+  const source = ts.createSourceFile('declarations.d.ts', declarations, ts.ScriptTarget.Latest, true);
+  let [kept, from] = ['', 0];
+  const visit = (node) => {
+    if (!ts.isInternalDeclaration(node, source)) return ts.forEachChild(node, visit);
+    kept += declarations.slice(from, node.pos);
+    from = node.end;
+  };
+  ts.forEachChild(source, visit);
+  return kept + declarations.slice(from);
 }
 
 /**

@@ -38,7 +38,6 @@ export const results = (bus: Bus) => ({
   redriven: bus.deadLetters('mail.workers').redrive(),
   group: bus.group(Orders),
   limits: bus.group(Orders).getLimits(),
-  prepared: bus.prepared.create(Orders, 'a'),
   plan: bus.plan(),
   health: bus.health(),
   metrics: bus.metrics(),

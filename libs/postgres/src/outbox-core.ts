@@ -16,7 +16,7 @@ export const OUTBOX_TABLE = 'trunkline_outbox';
 /** Options for a {@link PostgresOutbox}. */
 export interface OutboxOptions {
   /** The bus that sends the messages. */
-  readonly bus: Pick<Bus, 'prepared' | 'health'>;
+  readonly bus: Bus;
   /** Runs the relay's own transactions. */
   readonly transaction: Transaction;
   /** The table's name, optionally with a schema. Default: `trunkline_outbox`. */
