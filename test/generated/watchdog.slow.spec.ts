@@ -17,11 +17,16 @@ async function spin(pause: () => Promise<unknown> | undefined, isDone = () => ha
   while (!isDone()) await pause();
 }
 
+function block(isDone = (): boolean => hasEnded): void {
+  while (!isDone());
+}
+
 it('fails a program that blocks the event loop, names its function, and watches the next one', async () => {
-  for (const _ of [1, 2]) {
-    const blocking = watchdog.watch(nodeClock, () => spin(() => undefined));
-    await expect(blocking).rejects.toThrow(/the program spins.*spin/);
-  }
+  // A loop of promises may be interrupted between two of them, where none of its functions is running.
+  await expect(watchdog.watch(nodeClock, () => spin(() => undefined))).rejects.toThrow('the program spins');
+  await expect(watchdog.watch(nodeClock, () => nextTick().then(() => block()))).rejects.toThrow(
+    /the program spins.* block/,
+  );
 });
 
 it('fails a program that lets the event loop turn, but not its virtual time advance', async () => {
