@@ -61,7 +61,7 @@ export class DeclaredTicks {
     // Another process may add the tick, and finish its run, between the lookup and the arrival of this send. A later tick
     // would outlast the window, which would then only keep a deploy from restoring it after a purge.
     const mayRace = found !== 'deleted' && atMs - clock.nowMs() <= DEDUPE_MS;
-    const dedupe = mayRace ? { id, windowMs: DEDUPE_MS } : undefined;
+    const dedupe = mayRace ? { id: `${this.deps.channel} ${id}`, windowMs: DEDUPE_MS } : undefined;
     await sendUntraced(engine, () =>
       sender.build(this.schedule.ticks, { atMs }, { at: new Date(atMs), newFlow: true }, async ({ message }) => {
         await this.#send(runMessage(message, { jobId: id }), atMs, dedupe);
