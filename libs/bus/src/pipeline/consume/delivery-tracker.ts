@@ -32,6 +32,8 @@ export interface DeliveryTracker {
   withholds?(delivery: Delivery): boolean;
   /** Whether the next run of a job must begin in its store, which applies its tenant's limits and labels its output. */
   needsNewLease?(delivery: Delivery): boolean;
+  /** Called when a job must wait for a batch slot before its `run`, so that its tenant's rate counts from that run. */
+  markWaiting?(delivery: Delivery): void;
   /** Records a failed attempt that will be retried after `delayMs`. Never rejects. */
   markRetrying(delivery: Delivery, reason: unknown, maxAttempts: number, delayMs: number): Promise<void>;
   /** The store's time, which decides whether a job has expired. Never rejects. Default: the time of this process. */

@@ -8,6 +8,7 @@ import { DeliveredMessage, type Message, isAborted } from '../../../core/message
 import type { BatchHandler, BatchOptions } from '../../../core/options/handler-options.js';
 import { wrongType } from '../../../core/options/input-types.js';
 import { type BatchItem, runBatch } from './run-batch.js';
+import { SlotReservations } from './slot-reservations.js';
 
 /**
  * While no slot is free, messages wait in the engine. One that arrives within this time after a slot has become free
@@ -65,6 +66,8 @@ export class BatchScheduler {
   readonly #waiting: Batch[] = [];
   /** The positions of the messages whose next run is alone, oldest first. */
   readonly #suspects = new Set<string>();
+  /** No message waits for space in a stopped consumer, which starts its batch immediately or gives it back. */
+  readonly #reservations = new SlotReservations(() => (this.#isStopped ? Infinity : this.freeSlots * this.size));
   #running = 0;
   #runningMessages = 0;
   /** The latest period without a free slot, in monotonic time. */
@@ -126,6 +129,21 @@ export class BatchScheduler {
     });
   }
 
+  /** Call before a message requests a rate's permit. Returns a promise if the message must first wait for a slot. */
+  reserve(message: DeliveredMessage): Promise<unknown> | undefined {
+    const waiting = this.#reservations.reserve(message, this.#isSuspect(message) ? this.size : 1);
+    if (waiting === undefined) return undefined;
+    message.awaitsBatch = true;
+    this.#wake();
+    return waiting.then(() => (message.awaitsBatch = false));
+  }
+
+  /** Call when a message's delivery has ended, which may be before it has joined a batch. */
+  release(message: Message): void {
+    this.#reservations.release(message);
+    if (this.#reservations.hasWaiters) this.#wake();
+  }
+
   /** Two messages of one handler can share a batch only if this is the same for both. */
   keyOf(message: Message): string {
     return this.#isSuspect(message) ? `alone/${positionOf(message)}` : `by/${this.#by?.(message)}`;
@@ -166,7 +184,9 @@ export class BatchScheduler {
 
   /** Whether the waiting batches use up the capacity. With several kinds or names none may be full, although none can grow. */
   get #isAtCapacity(): boolean {
-    return this.#waiting.reduce((sum, { items }) => sum + items.length, 0) >= this.freeSlots * this.size;
+    const { hasWaiters, holders } = this.#reservations;
+    const capacity = hasWaiters ? holders : this.freeSlots * this.size;
+    return this.#waiting.reduce((sum, { items }) => sum + items.length, 0) >= capacity;
   }
 
   /**
@@ -225,6 +245,7 @@ export class BatchScheduler {
   #awaitWake(): void {
     void new Promise<void>((resolve) => (this.#wake = resolve)).then(() => {
       this.#awaitWake();
+      this.#reservations.grantWaiting();
       const batch = this.#next;
       if (batch !== undefined && this.freeSlots > 0 && !this.limits.isBreakerOpen()) void this.#run(batch);
       else if (this.#isStopped) this.giveBackAll();
@@ -235,6 +256,7 @@ export class BatchScheduler {
     batch.timer?.cancel();
     this.#waiting.splice(this.#waiting.indexOf(batch), 1);
     this.#wake();
+    for (const { message } of batch.items) this.#reservations.release(message);
     let items = this.#startable(batch.items, true);
     const { length } = items;
     if (length === 0) return;
