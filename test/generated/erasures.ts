@@ -1,7 +1,6 @@
 import type { Execution } from './execution.js';
 import { markersIn } from './payloads.js';
 
-export const LARGE_RESULT = 'a large result';
 const UTF8 = new TextDecoder();
 
 /** Erases a tenant from both queues, in the order in which its work passes through them. */
@@ -12,7 +11,9 @@ export async function erase(execution: Execution, tenant: string): Promise<void>
 
 /** Searches everything that an operator can read for the markers of jobs, and records what it finds. */
 export async function searchMarkers({ bus, queue, followUps, claims, history }: Execution): Promise<void> {
-  const stored = Object.groupBy(claims.texts, (text) => (text.includes('isResult') ? LARGE_RESULT : 'a large payload'));
+  const stored = Object.groupBy(claims.texts, (text) =>
+    text.includes('isResult') ? 'a large result' : 'a large payload',
+  );
   const views = Object.fromEntries(Object.entries(stored).map(([view, texts]) => [view, texts.join()]));
   for (const each of [queue, followUps]) {
     const { jobs } = await bus.jobs(each).list({ limit: 1_000, payload: true });

@@ -18,3 +18,23 @@ export interface PayloadStore {
    */
   list(limit: number, after?: string, signal?: AbortSignal): Promise<readonly string[]>;
 }
+
+/** A store that passes `limit` on to S3 returns at most this many keys, although more may follow. */
+const S3_PAGE_SIZE = 1_000;
+
+/** The keys that follow `start`, or all keys if that is undefined. */
+export async function* keysAfter(
+  store: PayloadStore,
+  start: string | undefined,
+  pageSize: number,
+  signal?: AbortSignal,
+): AsyncGenerator<string> {
+  for (let after = start; ;) {
+    const page = await store.list(pageSize, after, signal);
+    if (page.some((key) => key <= (after ?? '')))
+      throw new Error('the store must implement the argument `after` of `list`');
+    yield* page;
+    if (page.length < Math.min(pageSize, S3_PAGE_SIZE)) return;
+    after = page.at(-1)!;
+  }
+}

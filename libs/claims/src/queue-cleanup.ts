@@ -4,7 +4,7 @@ import { nodeRandom } from '@trunkline/platform';
 import { sha256Of } from './checksum.js';
 import { isMissing } from './folder.js';
 import { QueueKeys } from './keys.js';
-import type { PayloadStore } from './payload-store.js';
+import { type PayloadStore, keysAfter } from './payload-store.js';
 
 const PAGE_SIZE = 1_000;
 /** About seven million keys. */
@@ -86,7 +86,7 @@ export class QueueCleanup {
   }
 
   async *#expired(byMs: number): AsyncGenerator<string, void, undefined> {
-    for await (const key of keysAfter(this.store, this.#keys.scan, this.queue.signal)) {
+    for await (const key of keysAfter(this.store, this.#keys.scan, PAGE_SIZE, this.queue.signal)) {
       if (!this.#keys.has(key)) return;
       const expiresAtMs = this.#keys.expiryOf(key);
       if (expiresAtMs <= byMs) yield key;
@@ -121,14 +121,4 @@ export class QueueCleanup {
 /** The rest of a period. One that starts in the distant future comes from a wrong clock, and must not stop the cleanup. */
 function remainingMs(startMs: number | undefined, durationMs: number, nowMs: number): number {
   return startMs === undefined || Math.abs(nowMs - startMs) >= durationMs ? 0 : startMs + durationMs - nowMs;
-}
-
-async function* keysAfter(store: PayloadStore, start: string, signal: AbortSignal): AsyncGenerator<string> {
-  for (let after = start; ;) {
-    const page = await store.list(PAGE_SIZE, after, signal);
-    if (page.some((key) => key <= after)) throw new Error('the store must implement the argument `after` of `list`');
-    yield* page;
-    if (page.length < PAGE_SIZE) return;
-    after = page.at(-1)!;
-  }
 }

@@ -16,7 +16,11 @@ const store: PayloadStore = {
   put: async (key, payload) => void objects.set(key, payload),
   get: async (key, maxBytes) => objects.get(key)?.slice(0, maxBytes),
   delete: async (key) => void objects.delete(key),
-  list: async () => [],
+  list: async (limit, after = '') =>
+    [...objects.keys()]
+      .filter((key) => key > after)
+      .toSorted()
+      .slice(0, limit),
 };
 const contents = (): string[] => [...objects.values()].map((bytes) => fromUtf8(bytes));
 
@@ -53,4 +57,35 @@ it('keeps the payload of a failed job whose dead letter stays open', async () =>
   await until('it has failed', async () => (await bus.jobs(Print).counts()).failed === 1);
   expect(await bus.jobs(Print).clean({ state: 'failed' })).toBe(1);
   expect(contents()).toEqual(['diagnosis']);
+});
+
+it("erases a tenant's results that no job names, and those of no other tenant or queue", async () => {
+  const options = { tracked: true, result: text(), keepFinishedCount: 1 } as const;
+  const [scan, copy] = [queue('scan', text(), options), queue('copy', text(), options)];
+  for (const each of [scan, copy]) bus.work(each, (page) => `result of ${page}`);
+  for (const [each, tenant, id] of [
+    [scan, 'ada', 'dropped'],
+    [scan, 'ada', 'reused'],
+    [scan, 'adam', 'reused'],
+    [scan, 'adam', 'last'],
+    [copy, 'ada', 'other queue'],
+  ] as const) {
+    await bus.enqueue(each, `${tenant}: ${id}`, { id, tenant });
+    await bus.job(each, id).result();
+  }
+  expect(await bus.tenant(scan, 'ada').erase()).toMatchObject({ jobs: 0, claims: 4 });
+  expect(contents().filter((content) => content.startsWith('result'))).toEqual([
+    'result of adam: reused',
+    'result of adam: last',
+    'result of ada: other queue',
+  ]);
+});
+
+it("finds a tenant's stored results behind many other payloads, also in the temporary file of a crash", async () => {
+  for (let at = 0; at < 25_000; at++) objects.set(`1000000000000-${String(at).padStart(22, '0')}`, utf8('event'));
+  // Later releases must find the results that this one has stored, so the keys are literal.
+  objects.set('2000000000000-D4Tuekd4yJ9aaaaaaaaaaa', utf8('result'));
+  objects.set('2000000000000-D4Tuekd4yJ9bbbbbbbbbbb.ccc.new', utf8('half a result'));
+  expect(await claims.removeResults({ queue: 'print', tenant: 'ada' })).toBe(1);
+  expect(contents().filter((content) => content !== 'event')).toEqual(['removed']);
 });

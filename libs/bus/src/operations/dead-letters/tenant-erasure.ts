@@ -40,7 +40,10 @@ export async function eraseTenant(failures: GroupFailures, stored: EngineQueue, 
   // A run may send until its worker learns of the cancellation. That job cannot start, and the second pass erases it.
   const isLeft = await whileSlowed(deps.clock, stored, tenant, async () => {
     await runPass();
-    return await pollWhile(deps.clock, (isPending) => isPending, runPass);
+    const isPending = await pollWhile(deps.clock, (hasJobs) => hasJobs, runPass);
+    // No job can finish while the tenant is slowed, so this deletes no result of a job that stays.
+    await payloads.deleteUnnamedResults();
+    return isPending;
   });
   if (isLeft) {
     const detail = 'its failed jobs keep being retried; erase the tenant again';

@@ -50,6 +50,12 @@ export class TenantPayloads {
     if (this.failures.deps.claims?.removeUnused !== undefined) await this.#delete(await this.#ofJobs(states));
   }
 
+  /** Deletes the results that no job names: the job is no longer kept, or its worker crashed after the upload. */
+  async deleteUnnamedResults(): Promise<void> {
+    const { deps, queue } = this.failures;
+    this.count += (await deps.claims?.removeResults?.({ queue: queue!, tenant: this.tenant })) ?? 0;
+  }
+
   async #ofJobs(states: readonly JobState[]): Promise<Payload[]> {
     const { queue } = this.failures;
     const listed = await (await this.failures.jobs())?.list({ tenant: this.tenant }, states);

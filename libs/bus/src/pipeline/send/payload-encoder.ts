@@ -1,5 +1,5 @@
 import { EMPTY_BYTES, protectIfKept, utf8 } from '@trunkline/kernel';
-import { type PayloadCopy, addTicket, storePayload } from '../../core/messages/claims.js';
+import { type PayloadCopy, type PayloadOwner, addTicket, storePayload } from '../../core/messages/claims.js';
 import type { Codec } from '../../core/contracts/codec.js';
 import type { BusContext } from '../../core/context.js';
 import type { EngineCombination } from '../../core/engine.js';
@@ -29,16 +29,14 @@ export class PayloadEncoder {
 
   /**
    * Returns the message value for a payload. A large payload goes to the claim store first, if the bus has one: the
-   * value is then empty and the headers hold the ticket. `dueAtMs` and `queue` are those of `PayloadOwner`. Throws
-   * `ENCODE_FAILED` or `MESSAGE_TOO_LARGE`.
+   * value is then empty and the headers hold the ticket. Throws `ENCODE_FAILED` or `MESSAGE_TOO_LARGE`.
    */
   pack<In>(
     codec: Codec<unknown, In>,
     channel: string,
     payload: In | EncodedPayload,
     headers: Map<string, Uint8Array>,
-    dueAtMs?: number,
-    queue?: string,
+    owner?: PayloadOwner,
     onClaimed?: (copy: PayloadCopy) => void,
   ): Uint8Array | Promise<Uint8Array> {
     const { claims } = this.settings;
@@ -46,8 +44,8 @@ export class PayloadEncoder {
     const value = this.#encode(codec, channel, payload, headers);
     const isSmall = value.byteLength <= Math.min(claims.overBytes, this.#maxBytes(channel));
     if (isSmall || value === UNDEFINED_PAYLOAD) return value;
-    onClaimed?.({ bytes: value, queue });
-    return storePayload(claims, value, { dueAtMs, queue }).then((ticket) => {
+    onClaimed?.({ bytes: value, queue: owner?.queue });
+    return storePayload(claims, value, owner ?? {}).then((ticket) => {
       addTicket(headers, ticket);
       return EMPTY_BYTES;
     });

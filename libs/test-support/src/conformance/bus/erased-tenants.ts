@@ -220,13 +220,13 @@ function describeOtherTenants(kit: Kit): void {
     await reaches(job, 'completed');
   });
 
-  it('deletes the large payload of a job whose id a completed job of another tenant has taken', async () => {
+  it('deletes the large payload and result of a job whose id a completed job of another tenant has taken', async () => {
     const { pages, admin, claims, work, run } = await queueWithClaims(kit);
     work();
-    await run('ada', { ...ADA, id: 'same' });
-    await run('bob', { tenant: 'bob', id: 'same' });
+    await run('ask ada', { ...ADA, id: 'same' });
+    await run('ask bob', { tenant: 'bob', id: 'same' });
     await admin.tenant(pages, 'ada').erase();
-    expect(claims.texts).toEqual(['bob']);
+    expect(claims.texts).toEqual(['answer to ask bob', 'ask bob']);
   });
 }
 

@@ -1,5 +1,14 @@
 import { describe, expect, it } from '@jest/globals';
-import { type Bus, type ClaimCheck, Reject, TrunklineError, queue, text, topic } from '@trunkline/bus';
+import {
+  type Bus,
+  type ClaimCheck,
+  type PayloadOwner,
+  Reject,
+  TrunklineError,
+  queue,
+  text,
+  topic,
+} from '@trunkline/bus';
 import { silentLogger } from '@trunkline/kernel';
 import { Gate, type Kit, bytesOf, textOf } from '../kit.js';
 import { TRACKED, reaches } from './job-repairs.js';
@@ -8,7 +17,7 @@ import { TRACKED, reaches } from './job-repairs.js';
 export class TestClaims implements ClaimCheck {
   /** Runs before each removal, which fails if this throws. */
   beforeRemoval: () => Promise<void> | void = () => {};
-  readonly #stored = new Map<string, { readonly payload: Uint8Array; readonly queue: string | undefined }>();
+  readonly #stored = new Map<string, PayloadOwner & { readonly payload: Uint8Array }>();
   #puts = 0;
 
   constructor(readonly overBytes = 0) {}
@@ -20,7 +29,7 @@ export class TestClaims implements ClaimCheck {
 
   readonly put: ClaimCheck['put'] = async (payload, owner) => {
     const key = `${this.#puts++}`;
-    this.#stored.set(key, { payload: payload.slice(), queue: owner?.queue });
+    this.#stored.set(key, { ...owner, payload: payload.slice() });
     return { key, bytes: payload.length, sha256: '0'.repeat(64) };
   };
 
@@ -32,6 +41,12 @@ export class TestClaims implements ClaimCheck {
   readonly removeUnused: NonNullable<ClaimCheck['removeUnused']> = async ({ key }, owner) => {
     await this.beforeRemoval();
     return this.#stored.get(key)?.queue === owner.queue && this.#stored.delete(key);
+  };
+
+  readonly removeResults: NonNullable<ClaimCheck['removeResults']> = async ({ queue, tenant }) => {
+    const own = [...this.#stored].filter(([, { resultOf }]) => resultOf?.queue === queue && resultOf.tenant === tenant);
+    for (const [key] of own) this.#stored.delete(key);
+    return own.length;
   };
 
   readonly cleanUpQueue = async (): Promise<number> => 86_400_000;

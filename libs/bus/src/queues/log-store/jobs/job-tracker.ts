@@ -248,7 +248,9 @@ export class JobTracker implements DeliveryTracker {
     const headers = new Map<string, Uint8Array>();
     let packed: Uint8Array | Promise<Uint8Array>;
     try {
-      packed = this.encoder.pack(codec, name, result as never, headers, this.clock.nowMs() + keepFinishedMs);
+      packed = this.encoder.pack(codec, name, result as never, headers, {
+        dueAtMs: this.clock.nowMs() + keepFinishedMs,
+      });
     } catch (reason) {
       this.invalid.dropResult(this.queue, reason);
       return null;
