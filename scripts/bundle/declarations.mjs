@@ -42,6 +42,8 @@ export function collectDeclarations(entries) {
  * Removes the members that are marked `@internal`. The workspaces' own declarations keep them, because the workspaces
  * use each other's internals, and `nest build` and the linter check them against those files.
  *
+ * An interface that has only internal members keeps them without the mark, because an empty one accepts every value.
+ *
  * @param {string} declarations
  * @returns {string}
  */
@@ -51,9 +53,12 @@ function withoutInternals(declarations) {
   const ts = createRequire(import.meta.url)('typescript');
   const source = ts.createSourceFile('declarations.d.ts', declarations, ts.ScriptTarget.Latest, true);
   let [kept, from] = ['', 0];
+  const isInternal = (node) => ts.isInternalDeclaration(node, source);
+  const isOpaque = (node) => ts.isInterfaceDeclaration(node) && !node.heritageClauses && node.members.every(isInternal);
   const visit = (node) => {
-    if (!ts.isInternalDeclaration(node, source)) return ts.forEachChild(node, visit);
+    if (!isInternal(node) && !isOpaque(node)) return ts.forEachChild(node, visit);
     kept += declarations.slice(from, node.pos);
+    if (!isInternal(node)) kept += node.getFullText(source).replaceAll(/@internal ?/g, '');
     from = node.end;
   };
   ts.forEachChild(source, visit);

@@ -1,5 +1,5 @@
-import { type Bus, type JobMessage, allKinds, json, queue } from 'trunkline';
-import type { PostgresOutbox, Sql } from 'trunkline/postgres';
+import { type Bus, type BusOptions, type JobMessage, allKinds, json, queue } from 'trunkline';
+import { type PostgresOutbox, type Sql, prismaOutbox } from 'trunkline/postgres';
 
 declare const bus: Bus;
 declare const outbox: PostgresOutbox;
@@ -13,6 +13,8 @@ export const ignored = (): Promise<void> => outbox.publish(sql, Tracked, 1);
 await outbox.publish(sql, Tracked, 1, { id: 'a', ifExists: 'replace' });
 // @ts-expect-error: only a tracked job has an id
 await outbox.publish(sql, Untracked, 1, { id: 'a' });
+// @ts-expect-error: the option takes the adapter's result
+export const uncalled: Partial<BusOptions> = { outbox: prismaOutbox };
 
 bus.work(allKinds<string>(Tracked), (text, { kind, jobId }) => [text.length, kind, jobId]);
 // @ts-expect-error: a job has one kind
