@@ -31,6 +31,11 @@ export class Uploads {
     return this.#uploads.get(job)?.ticket;
   }
 
+  /** Exempts a job's payload from `remove`, because a stored job may name it. */
+  keep(job: PreparedMessage): void {
+    this.#uploads.delete(job);
+  }
+
   /**
    * Deletes the payload of a job that was not added. Never rejects. The payload stays if an interceptor has tried the send
    * again, because the tries share their headers, and another one may yet add the job with this ticket.

@@ -213,7 +213,9 @@ export class EngineQueueBackend implements JobStoreBackend {
     const mayBeDropped =
       isDeduped || maxWaiting !== undefined || set !== undefined || (id !== undefined && ifExists !== 'replace');
     if (!mayBeDropped && ifExists !== 'replace') return batcher.send(record);
-    const sending = mayBeDropped ? sendAndCheck(batcher, record, maxWaiting) : batcher.send(record).then(() => true);
+    const sending = mayBeDropped
+      ? sendAndCheck(batcher, record, maxWaiting, () => uploads.keep(prepared))
+      : batcher.send(record).then(() => true);
     if (id === undefined) return sending;
     return sending.then((isAdded) => {
       if (ifExists === 'after' && isAdded !== false) successors.add(id, record);
