@@ -1,18 +1,17 @@
-import type { BusContext } from '../core/context.js';
 import type { Channels } from '../core/channels.js';
 import type { LogGap, OutgoingMessage, OwnedPartition } from '../core/engine.js';
 import { type KindSource, eventKindIn } from '../core/messages/event-kind.js';
 import { HEADER } from '../core/messages/headers.js';
 import { readHistory } from '../engine-kit/read-history.js';
 import { redriveSpec, skippedEventRecord } from '../pipeline/redrives/records.js';
-import { skippedFilter } from './skipped-filter.js';
+import { type SkippedFilterDependencies, skippedFilter } from './skipped-filter.js';
 import type { SkippedRange } from './skipped-ranges.js';
 
 /** After an interruption, the next owner reads at most this many offsets again. A redrive ignores the second copies. */
 const STEP_OFFSETS = 5_000;
 const BATCH = { events: 200, bytes: 1_048_576 };
 
-export interface RedriveSkippedDependencies extends Pick<BusContext, 'engine' | 'clock'> {
+export interface RedriveSkippedDependencies extends SkippedFilterDependencies {
   readonly channels: Channels;
 }
 

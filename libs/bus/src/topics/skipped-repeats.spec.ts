@@ -155,6 +155,19 @@ describe('a release with a handler of the topic, and no kinds', () => {
   });
 });
 
+it('runs a replayed event that had a dead letter before the replay', async () => {
+  const first = await deploy(true);
+  const ids = await refund(shop, ['bob', 'ada', 'cy']);
+  await world.pass(150_000);
+  expect(first.health().lanes[0]!.deadLettered).toBe(1);
+  await shop.deadLetters('orders.billing').discard(0);
+  await stopForTwoDays(first);
+  await replayWithoutRefunds('earliest');
+  paid = [];
+  await deploy(true);
+  expect(paid.toSorted()).toEqual(ids.toSorted());
+});
+
 it('leaves a dead letter between two skipped events to its redrive', async () => {
   const old = await deploy(false);
   const ids = await refund(shop, ['bob']);

@@ -12,21 +12,27 @@ const GROUPS_MAX = 10_000;
  * See {@link writeReplayMark}.
  */
 export class ReplayMarks {
-  readonly #byGroup = new Map<string, number>();
+  readonly #byGroup = new Map<string, { readonly markMs: number; readonly movedAtMs: number }>();
 
   /** Returns a group's mark, or 0 if the group was never moved. */
   of(group: string): number {
-    return this.#byGroup.get(group) ?? 0;
+    return this.#byGroup.get(group)?.markMs ?? 0;
+  }
+
+  /** Returns the time of a group's latest move, or 0 if the group was never moved. */
+  movedAtMs(group: string): number {
+    return this.#byGroup.get(group)?.movedAtMs ?? 0;
   }
 
   /** Remembers a record of the channel of pauses if it is a replay mark, and returns whether it is one. */
-  receive(key: string, value: Uint8Array | null): boolean {
+  receive(key: string, value: Uint8Array | null, timestampMs: number): boolean {
     if (!key.endsWith(REPLAY_SUFFIX)) return false;
     const group = key.slice(0, -REPLAY_SUFFIX.length);
     const markMs = value === null ? NaN : Number(fromUtf8(value));
     // If a group's positions are reset again during a replay, it reports an earlier time as finished than at the first
     // reset. The later time is kept, because the group has handled every event before that time at least once.
-    if (Number.isFinite(markMs) && markMs > this.of(group)) this.#byGroup.set(group, markMs);
+    const movedAtMs = Math.max(timestampMs, this.movedAtMs(group));
+    if (Number.isFinite(markMs)) this.#byGroup.set(group, { markMs: Math.max(markMs, this.of(group)), movedAtMs });
     const [oldest = group] = this.#byGroup.keys();
     if (this.#byGroup.size > GROUPS_MAX) this.#byGroup.delete(oldest);
     return true;
