@@ -1,4 +1,5 @@
 import { readHistory, sharedChannels } from '@trunkline/bus/engine';
+import { retirePatternGroups } from '@trunkline/bus/internal';
 import { KafkaError } from '@trunkline/kafka-client';
 import { asError, fromUtf8, utf8, shellCommand } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
@@ -27,6 +28,10 @@ export async function remove(session: Session, groupIds: readonly string[]): Pro
   const cleared = await deleteCheckpoints(session, absent).catch(
     warn('a group that returns may resume at its checkpoints'),
   );
+  await retirePatternGroups({ engine: await session.engine(), clock: nodeClock }, [
+    ...deleted,
+    ...(cleared ?? []),
+  ]).catch(warn("a pattern that returns may run its topics' history"));
   for (const [at, result] of results.entries())
     if (result.status === 'rejected' && cleared?.includes(unique[at]!) !== true) throw result.reason;
   session.print.result({ deleted: groupIds }, () => `deleted: ${groupIds.join(', ')}`);

@@ -37,7 +37,12 @@ export class FirstStart {
     }));
 
   async #checkAndStore(): Promise<void> {
-    if ((await this.store.read().catch(ignoreRefusal)) !== undefined) return;
+    const stored = await this.store.read().catch(ignoreRefusal);
+    if (stored !== undefined) {
+      // A stored topic has had its group deleted, so it is not newer than the pattern.
+      if (this.checked.some(({ channel }) => stored.includes(channel))) await this.#checkOf(this.checked);
+      return;
+    }
     // A position in any topic passes, because release 0.11.0 stored no first start, and ACLs may refuse it.
     await this.#checkOf(this.checked);
     const gained = this.gainedTopics(this.checked.map(({ channel }) => channel)) ?? [];

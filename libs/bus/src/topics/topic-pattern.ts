@@ -96,9 +96,15 @@ export function matches({ pattern, names }: MappedPattern, channel: string): boo
 
 /** The pattern with the name of a stored one, such as `/^orders/i`. Undefined if the name is not a regular expression. */
 export function patternNamed(like: MappedPattern, name: string): MappedPattern | undefined {
-  const [, source, flags] = /^\/(.+)\/([a-z]*)$/.exec(name) ?? [];
+  const pattern = parseRegExp(name);
+  return pattern && { ...like, name, pattern };
+}
+
+/** The inverse of `String(regExp)`. Undefined if the text is not a regular expression. */
+export function parseRegExp(text: string): RegExp | undefined {
+  const [, source, flags] = /^\/(.+)\/([a-z]*)$/.exec(text) ?? [];
   try {
-    return source === undefined ? undefined : { ...like, name, pattern: new RegExp(source, flags) };
+    return source === undefined ? undefined : new RegExp(source, flags);
   } catch {
     return undefined;
   }

@@ -1,6 +1,17 @@
 // Retires subscribers and schedules as docs/changing.md says, and rolls that back.
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
-import { type Bus, type BusOptions, Reject, every, fixed, json, queue, topic } from '@trunkline/bus';
+import {
+  type Bus,
+  type BusOptions,
+  Reject,
+  type SubscribeOptions,
+  every,
+  fixed,
+  json,
+  queue,
+  topic,
+  topicPattern,
+} from '@trunkline/bus';
 import { readHistory } from '@trunkline/bus/engine';
 import { busInternals } from '@trunkline/bus/internal';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
@@ -96,6 +107,75 @@ function retiring(startServer: typeof startBroker, isBroker: boolean) {
     },
     TEST_MS,
   );
+
+  describe('a pattern whose groups are deleted', () => {
+    /** Runs a pattern until it has handled an event in each of the topics `<family>.eu` and `<family>.us`. */
+    async function retired(family: string, options: SubscribeOptions, busOptions: Partial<BusOptions> = {}) {
+      const [shop, seen] = [await deploy('shop', busOptions), [] as string[]];
+      const publish = (region: string, text: string) =>
+        shop.publish(topic(`${family}.${region}`, json<string>(), { partitions: 1 }), `${region} ${text}`);
+      const subscribe = (bus: Bus, given: SubscribeOptions) =>
+        bus.subscribe(topicPattern(new RegExp(`^${family}\\.`), json<string>()), (text) => void seen.push(text), given);
+      const run = async (given: SubscribeOptions, text: string, regions = ['eu', 'us']) => {
+        const bus = await deploy('mail', busOptions);
+        await subscribe(bus, given).ready();
+        for (const region of regions) await publish(region, text);
+        const isDone = () => regions.every((region) => seen.includes(`${region} ${text}`));
+        await until('the events are handled', isDone, WAIT_MS);
+        await bus.drain(WAIT_MS);
+        return seen.splice(0).toSorted();
+      };
+      for (const region of ['eu', 'us']) await publish(region, 'early');
+      await run(options, 'handled');
+      return { publish, subscribe, run };
+    }
+
+    it.each([
+      { family: 'sales', options: {}, prefix: '' },
+      { family: 'visits', options: { from: 'latest', group: 'audit' }, prefix: '' },
+      { family: 'likes', options: {}, prefix: 'staging.' },
+    ] as const)(
+      "skips all history when it returns with from: 'latest': %j",
+      async ({ family, options, prefix }) => {
+        const { publish, run } = await retired(family, options, { channelNames: { prefix } });
+        const group = 'group' in options ? `mail.${options.group}` : 'mail';
+        for (const region of ['eu', 'us'])
+          await cli.output('groups', 'delete', `${prefix}${family}.${region}.${prefix}${group}`, '--yes');
+        await publish('asia', 'early');
+        const seen = await run({ ...options, from: 'latest' }, 'new', ['asia', 'eu', 'us']);
+        expect(seen).toEqual(['asia new', 'eu new', 'us new']);
+      },
+      TEST_MS,
+    );
+
+    it.each([
+      { family: 'loans', hasNeighbour: false },
+      { family: 'rents', hasNeighbour: true },
+    ])(
+      'must state from when it returns: %j',
+      async ({ family, hasNeighbour }) => {
+        const { subscribe } = await retired(family, {});
+        const clock = { ...nodeClock, nowMs: () => Date.now() + 3_600_000 };
+        const later = await deploy('mail', { clock });
+        if (hasNeighbour) await later.subscribe(topic(`${family}.vip`, json<string>()), () => {}).ready();
+        await cli.output('groups', 'delete', `${family}.eu.mail`, `${family}.us.mail`, '--yes');
+        await expect(subscribe(later, {}).ready()).rejects.toThrow('has no position');
+      },
+      TEST_MS,
+    );
+
+    it(
+      'still reads a new topic from its start if one of its groups remains',
+      async () => {
+        const { publish, run } = await retired('bids', { from: 'latest' });
+        await cli.output('groups', 'delete', 'bids.eu.mail', '--yes');
+        for (const region of ['asia', 'us']) await publish(region, 'waiting');
+        const seen = await run({ from: 'latest' }, 'new', ['asia', 'eu', 'us']);
+        expect(seen).toEqual(['asia new', 'asia waiting', 'eu new', 'us new', 'us waiting']);
+      },
+      TEST_MS,
+    );
+  });
 
   (isBroker ? it : it.skip)(
     'deletes the checkpoints of a group that the server has already forgotten',
