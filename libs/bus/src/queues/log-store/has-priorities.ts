@@ -14,8 +14,8 @@ export async function hasPriorities(engine: BusEngine, clock: Clock, queue: stri
   if (!(await hasChannel(high)) || (await hasHadSubscriber(engine, high))) return false;
   if (await hasChannel(channelFor(workersGroup(high), 'dead'))) return false;
   // Before its first handler, another contract shows only in the type of its messages. A job has the type of its queue.
-  const type = await firstType(engine, clock, high);
-  return type === undefined ? await hasPosition(high, workersGroup(queue)) : type === queue;
+  // Another producer may state its own type, so a position of the queue's workers also counts.
+  return (await firstType(engine, clock, high)) === queue || (await hasPosition(high, workersGroup(queue)));
 }
 
 /** The `ce_type` of a channel's first message. Undefined if that lacks one, or the channel is empty or may not be read. */

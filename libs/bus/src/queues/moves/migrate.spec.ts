@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import { MemoryEngine, MemoryStore } from '@trunkline/engine-memory';
-import { sleep } from '@trunkline/kernel';
+import { sleep, utf8 } from '@trunkline/kernel';
 import { VirtualClock, nodeRandom } from '@trunkline/platform';
 import { busInternals } from '../../internal.js';
 import { Bus, Reject, call, every, fixed, json, queue, topic } from '../../index.js';
@@ -124,6 +124,21 @@ it.each([0, 60_000])('takes no job of such a queue before its first worker (dela
   await start((bus) => [Alerts, Urgent].forEach((each) => bus.work(each, () => void handled.push(each.name))));
   await clock.pass(120_000);
   expect(handled).toEqual(['alerts.high']);
+});
+
+it('waits for an urgent job that another producer has sent with its own ce_type', async () => {
+  const handled: string[] = [];
+  const work = (bus: Bus) => bus.work(Mails, (mail) => void handled.push(mail));
+  await leave(async () => {}, work);
+  const job = {
+    channel: 'mails.high',
+    value: utf8('"urgent"'),
+    headers: new Map([['ce_type', utf8('com.shop.mail')]]),
+  };
+  await leave((bus) => busInternals(bus).connection.engine.publish([job]));
+  await expect(migrate('mails')).rejects.toThrow('1 waiting job');
+  await leave(async () => {}, work);
+  expect({ handled, outcome: await migrate('mails') }).toEqual({ handled: ['urgent'], outcome: 'migrated' });
 });
 
 it("leaves calls and the bus's own channels alone, but migrates a queue with such a suffix", async () => {
