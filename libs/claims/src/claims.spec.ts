@@ -38,6 +38,16 @@ describe.each<[name: string, make: () => PayloadStore]>([
     expect(await claims.get(await claims.put(new Uint8Array()))).toHaveLength(0);
   });
 
+  it("removes the results of one tenant in one queue, and no other payload", async () => {
+    const [claims, resultOf] = [claimCheck({ store: createStore() }), { queue: 'scans', tenant: 'ada' }];
+    const others = [{ resultOf: { ...resultOf, tenant: 'adam' } }, { resultOf: { ...resultOf, queue: 'faxes' } }, {}];
+    const own = await Promise.all([1, 2].map(() => claims.put(payload, { resultOf })));
+    const kept = await Promise.all([...others, { queue: 'scans' }].map((owner) => claims.put(payload, owner)));
+    expect([await claims.removeResults(resultOf), await claims.removeResults(resultOf)]).toEqual([2, 0]);
+    for (const ticket of own) await expect(claims.get(ticket)).rejects.toMatchObject({ code: 'PAYLOAD_REMOVED' });
+    for (const ticket of kept) expect(bytesEqual(await claims.get(ticket), payload)).toBe(true);
+  });
+
   it('distinguishes a missing payload from a damaged one', async () => {
     const store = createStore();
     const claims = claimCheck({ store });
@@ -129,4 +139,9 @@ it('rejects invalid options', () => {
   expect(() => s3({ endpoint: 'minio:9000', bucket: 'payloads', credentials })).toThrow(
     '[MISUSE] s3: endpoint must be',
   );
+});
+
+it('finds no result in a folder that has never had a payload', async () => {
+  const claims = claimCheck({ store: folder(join(path, 'unused')) });
+  expect(await claims.removeResults({ queue: 'scans', tenant: 'ada' })).toBe(0);
 });
