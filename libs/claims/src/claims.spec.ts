@@ -38,7 +38,7 @@ describe.each<[name: string, make: () => PayloadStore]>([
     expect(await claims.get(await claims.put(new Uint8Array()))).toHaveLength(0);
   });
 
-  it("removes the results of one tenant in one queue, and no other payload", async () => {
+  it('removes the results of one tenant in one queue, and no other payload', async () => {
     const [claims, resultOf] = [claimCheck({ store: createStore() }), { queue: 'scans', tenant: 'ada' }];
     const others = [{ resultOf: { ...resultOf, tenant: 'adam' } }, { resultOf: { ...resultOf, queue: 'faxes' } }, {}];
     const own = await Promise.all([1, 2].map(() => claims.put(payload, { resultOf })));
