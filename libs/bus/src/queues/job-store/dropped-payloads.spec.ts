@@ -94,3 +94,11 @@ it('resolves as a duplicate if the claim store fails, and warns once', async () 
     warnings: [expect.stringContaining('the large payload of a job that was not added could not be deleted')],
   });
 });
+
+it('deletes the payloads of merged enqueues that a full queue rejects', async () => {
+  const [bus, bounded] = [await sender(), queue('bounded', text(), { tracked: true, maxWaiting: 1 })];
+  await bus.enqueue(bounded, 'waiting');
+  const sends = ['a', 'b', 'c'].map((page) => bus.enqueue(bounded, page, { id: 'same', ifExists: 'replace' }));
+  const codes = await Promise.all(sends.map((sending) => sending.catch(({ code }) => code)));
+  expect({ codes, texts: claims.texts }).toEqual({ codes: Array(3).fill('QUEUE_FULL'), texts: ['waiting'] });
+});

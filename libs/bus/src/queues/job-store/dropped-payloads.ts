@@ -29,9 +29,9 @@ export class DroppedPayloads {
     const sendUploaded = async (job: PreparedMessage): Promise<unknown> => {
       let sending: Promise<unknown> | undefined;
       const ordered = inOrder(() => (sending = Promise.try(send, job)));
-      const [{ status }] = await Promise.allSettled([ordered]);
-      // An enqueue that succeeds without a send was merged with another one of its id.
-      const isUnused = sending === undefined ? status === 'fulfilled' : await this.#isUnused(job, id, options, sending);
+      const isDecided = await ordered.then(() => true, isFull);
+      // An enqueue that succeeds or finds the queue full without a send was merged with another one of its id.
+      const isUnused = sending === undefined ? isDecided : await this.#isUnused(job, id, options, sending);
       if (isUnused) await this.deps.uploads.remove(job);
       return await ordered;
     };
@@ -47,7 +47,6 @@ export class DroppedPayloads {
     options: TrackedEnqueueOptions,
     sending: Promise<unknown>,
   ): Promise<boolean> {
-    const isFull = (reason: unknown): boolean => reason instanceof TrunklineError && reason.code === 'QUEUE_FULL';
     if (!(await sending.then((isAdded) => isAdded === false, isFull))) return false;
     // A duplicate by `dedupeMs` never enters the queue's log. A job that is dropped for its id or set does, and the store
     // does not report which of these was the reason.
@@ -66,4 +65,8 @@ export class DroppedPayloads {
     const holder = id === undefined ? undefined : (await stored.lookup(id, { withRecord: true }))?.record;
     return holder !== undefined && completeTicketOf(holder.headers)?.key === uploads.ticketOf(job)?.key;
   }
+}
+
+function isFull(reason: unknown): boolean {
+  return reason instanceof TrunklineError && reason.code === 'QUEUE_FULL';
 }
