@@ -4,6 +4,7 @@ import { callsSuite, transportSuite } from './calls.mjs';
 import { clusterBackupSuite } from './cluster-backup.mjs';
 import { clusterBootSuite } from './cluster-boot.mjs';
 import { clusterEnqueueSuite, clusterJobFailoverSuite } from './cluster-jobs.mjs';
+import { coldStartSuite } from './cold-start.mjs';
 import { compactionSuite } from './compaction.mjs';
 import { consoleSearchSuite } from './console-search.mjs';
 import { combinedSuite } from './combined.mjs';
@@ -81,6 +82,7 @@ export const DOCUMENTED = {
   everyday: 5,
   'jobs-in-flight': 3,
   'job-operations': 3,
+  'cold-start': 3,
   'events-in-flight': 3,
   calls: 5,
   'call-throughput': 3,
@@ -107,6 +109,7 @@ export const suites = {
   'events-in-flight': eventsInFlightSuite,
   'redis-instructions': redisInstructionsSuite,
   'start-up': startUpSuite,
+  'cold-start': coldStartSuite,
   release: releaseSuite,
   'cloud-disk': cloudDiskSuite,
   'local-disk': localDiskSuite,
