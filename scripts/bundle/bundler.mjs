@@ -5,10 +5,24 @@ import { builtinModules, isBuiltin } from 'node:module';
 import { isAbsolute, join } from 'node:path';
 import { rolldown } from 'rolldown';
 import { esmExternalRequirePlugin } from 'rolldown/plugins';
+import { precomputedModules } from './precomputed.mjs';
 import { packageFolderOf } from './third-party.mjs';
 
 const THIRD_PARTY_CHUNK = 'third-party-';
 const NODE_MODULES = builtinModules.flatMap((name) => [name, `node:${name}`]);
+
+/**
+ * Every app loads nearly all of the kernel and the bus, which automatic splitting would spread over sixty files. A group
+ * also takes the modules that it imports, unless an earlier one has them. The middle group therefore keeps those that
+ * the broker and the client share with the bus, so that these two do not load the bus.
+ *
+ * @type {import('rolldown').CodeSplittingGroup[]}
+ */
+const LIB_CHUNKS = [
+  { name: 'kernel', test: /[\\/]libs[\\/]kernel[\\/]dist[\\/]/ },
+  { name: 'shared', test: /[\\/]libs[\\/](platform|job-store|call-router)[\\/]dist[\\/]/, entriesAware: true },
+  { name: 'bus', test: /[\\/]libs[\\/]bus[\\/]dist[\\/]/ },
+];
 
 /**
  * @typedef {object} Bundle
@@ -49,6 +63,7 @@ export async function writeBundle({
     plugins: [
       // Otherwise the ESM build would call createRequire(import.meta.url) on load, which breaks an app's own bundle.
       ...(format === 'esm' ? [esmExternalRequirePlugin({ external: NODE_MODULES })] : []),
+      precomputedModules,
       { name: 'compiled modules', load: { filter: { id: /[\\/]dist[\\/].*\.js$/ }, handler: loadCompiled } },
       { name: 'third-party maps', generateBundle: (_, files) => removeThirdPartyMaps(files) },
       {
@@ -64,7 +79,7 @@ export async function writeBundle({
     const { output } = await build.write({
       dir,
       format,
-      codeSplitting: { groups: inlinePackages.map(chunkOfPackage) },
+      codeSplitting: { groups: [...inlinePackages.map(chunkOfPackage), ...(inlineWorkspaces ? LIB_CHUNKS : [])] },
       chunkFileNames: ({ name, moduleIds }) =>
         `chunks/${name.startsWith(THIRD_PARTY_CHUNK) ? name : mainWorkspaceOf(moduleIds)}-[hash].js`,
       sourcemap: true,
