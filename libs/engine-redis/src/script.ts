@@ -188,17 +188,17 @@ end
 
 /** Builds a script without flags, such as one that only reads, from its body and the shared Lua functions. */
 export function script(body: string, prelude = PRELUDE): Script {
-  return withHash(prelude + body);
+  return new HashedScript(prelude + body);
 }
 
 /** Builds a script that may write at `maxmemory`: workers need it to drain their queues. */
 export function workerScript(body: string, prelude = PRELUDE): Script {
-  return withHash(`#!lua flags=allow-oom\n${prelude}${body}`);
+  return new HashedScript(`#!lua flags=allow-oom\n${prelude}${body}`);
 }
 
 /** Builds a script that Redis rejects at `maxmemory`. Without the shebang, Redis would check only its first write. */
 export function senderScript(body: string, prelude = PRELUDE): Script {
-  return withHash(`#!lua\n${prelude}${body}`);
+  return new HashedScript(`#!lua\n${prelude}${body}`);
 }
 
 /** Whether it is a worker's or a sender's script. The others only read, or route calls, which a failover resets. */
@@ -208,9 +208,16 @@ export function isStoring({ lua }: Script): boolean {
 
 /** The variant of a script that takes one more key after its own, and ignores it. */
 export function withExtraKey({ lua }: Script): Script {
-  return withHash(lua.replace(/^(#!.*\n)?/, '$1KEYS[#KEYS] = nil\n'));
+  return new HashedScript(lua.replace(/^(#!.*\n)?/, '$1KEYS[#KEYS] = nil\n'));
 }
 
-function withHash(lua: string): Script {
-  return { lua, sha: createHash('sha1').update(lua).digest('hex') };
+/** A process runs few of the scripts, so each is hashed when it is first used. */
+class HashedScript implements Script {
+  #sha: string | undefined;
+
+  constructor(readonly lua: string) {}
+
+  get sha(): string {
+    return (this.#sha ??= createHash('sha1').update(this.lua).digest('hex'));
+  }
 }
