@@ -205,7 +205,9 @@ export class Publisher {
 
   #produceBestEffort({ channel, key, value, headers }: OutgoingMessage, call: PublishCall, index: number): void {
     this.#bestEffort ??= bestEffortProducer(this.cluster, this.settings);
-    this.#bestEffort.enqueue({ topic: channel, key: key ?? null, value, headers: headersOf(headers) }, (error) => {
+    // These records are rare. With a shape of their own, V8 would deoptimize the producer whenever it frees that shape.
+    const record = { topic: channel, partition: undefined, key: key ?? null, value, headers: headersOf(headers) };
+    this.#bestEffort.enqueue(record, (error) => {
       call.done(index, error === undefined ? undefined : this.#translateError(error, channel));
     });
   }

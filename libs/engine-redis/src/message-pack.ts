@@ -1,4 +1,4 @@
-import { invariant } from '@trunkline/kernel';
+import { invariant, retainHiddenClass } from '@trunkline/kernel';
 
 /** Shorter values are copied in JavaScript, which costs less than a call into native code. */
 const NATIVE_FROM_BYTES = 48;
@@ -131,3 +131,5 @@ export class ValueReader {
     return value;
   }
 }
+
+retainHiddenClass(new ValueReader(Buffer.alloc(0)));

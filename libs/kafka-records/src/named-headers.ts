@@ -1,4 +1,4 @@
-import { EMPTY_BYTES } from '@trunkline/kernel';
+import { EMPTY_BYTES, retainHiddenClass } from '@trunkline/kernel';
 import { headerNameBytes } from './header-names.js';
 import { headersAt } from './record-cursor.js';
 import { VarintReader } from './varint.js';
@@ -107,6 +107,8 @@ export class NamedHeaders implements ReadonlyMap<string, Uint8Array> {
     return this.#map;
   }
 }
+
+retainHiddenClass(new NamedHeaders(EMPTY_BYTES, 0, 0));
 
 /**
  * Maps a name to one of the filter's 29 bits. With these factors, the names that the bus looks up in vain share no bit

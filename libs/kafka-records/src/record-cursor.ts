@@ -1,10 +1,15 @@
-import { ApiError, type Offset } from '@trunkline/kernel';
+import { ApiError, EMPTY_BYTES, type Offset, retainHiddenClass } from '@trunkline/kernel';
 import { headerNameAt } from './header-names.js';
 import type { RecordBatch } from './record-batch.js';
 import type { RecordHeader } from './record.js';
 import { VarintReader } from './varint.js';
 
 const NO_HEADERS: readonly RecordHeader[] = Object.freeze([]);
+
+type BatchHeader = Pick<
+  RecordBatch,
+  'recordCount' | 'baseOffset' | 'lastOffsetDelta' | 'baseTimestamp' | 'maxTimestamp' | 'timestampType'
+>;
 
 /**
  * Iterates over a batch's records without allocating an object for each. After `next` returns true, the fields locate
@@ -14,9 +19,9 @@ const NO_HEADERS: readonly RecordHeader[] = Object.freeze([]);
  * are one byte long, and those are decoded inline.
  */
 export class RecordCursor {
-  offset = -1 as Offset;
+  offset = NaN as Offset;
   /** Milliseconds since 1970, or -1 for none. In a `LogAppendTime` batch, the batch's `maxTimestamp`. */
-  timestampMs = -1;
+  timestampMs = NaN;
   keyFrom = 0;
   /** Negative for a null key. */
   keyBytes = -1;
@@ -40,7 +45,7 @@ export class RecordCursor {
 
   /** `bytes` is the result of {@link RecordBatch.recordBytes} for `batch`. */
   constructor(
-    batch: RecordBatch,
+    batch: BatchHeader,
     readonly bytes: Uint8Array,
   ) {
     this.left = this.#count = batch.recordCount;
@@ -141,6 +146,21 @@ export class RecordCursor {
     return this.valueBytes < 0 ? null : this.bytes.subarray(this.valueFrom, this.valueFrom + this.valueBytes);
   }
 }
+
+/** A cursor without records. */
+export const EMPTY_CURSOR: RecordCursor = retainHiddenClass(
+  new RecordCursor(
+    {
+      recordCount: 0,
+      baseOffset: 0 as Offset,
+      lastOffsetDelta: 0,
+      baseTimestamp: 0,
+      maxTimestamp: 0,
+      timestampType: 'CreateTime',
+    },
+    EMPTY_BYTES,
+  ),
+);
 
 /** Decodes the headers at the `headersAt` position of a {@link RecordCursor}. */
 export function headersAt(bytes: Uint8Array, at: number): readonly RecordHeader[] {

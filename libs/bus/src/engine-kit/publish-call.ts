@@ -1,3 +1,4 @@
+import { retainHiddenClass } from '@trunkline/kernel';
 import { PublishFailed } from '../core/errors/engine-errors.js';
 import type { TrunklineError } from '../core/errors/error.js';
 
@@ -27,3 +28,5 @@ export class PublishCall {
     else this.#reject(new PublishFailed(this.#failed));
   }
 }
+
+retainHiddenClass(new PublishCall(0));

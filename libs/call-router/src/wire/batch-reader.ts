@@ -1,4 +1,4 @@
-import { fromUtf8 } from '@trunkline/kernel';
+import { EMPTY_BYTES, fromUtf8, retainHiddenClass } from '@trunkline/kernel';
 import { BATCH_LIMITS, BATCH_MARKER_BYTES } from './format.js';
 
 const UTF8_BYTES_MAX = 3;
@@ -104,6 +104,8 @@ export class BatchReader {
     return text;
   }
 }
+
+retainHiddenClass(new BatchReader(EMPTY_BYTES));
 
 function shortAscii(bytes: Uint8Array, from: number, end: number): string | undefined {
   if (from === end) return '';

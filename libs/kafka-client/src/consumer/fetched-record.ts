@@ -1,5 +1,6 @@
-import type { Offset } from '@trunkline/kernel';
+import { type Offset, retainHiddenClass } from '@trunkline/kernel';
 import {
+  EMPTY_CURSOR,
   type LogRecord,
   NamedHeaders,
   type RecordCursor,
@@ -63,3 +64,5 @@ export class FetchedRecord implements LogRecord {
     return new NamedHeaders(this.#bytes, this.#headersAt, this.#end);
   }
 }
+
+retainHiddenClass(new FetchedRecord('', 0, EMPTY_CURSOR));

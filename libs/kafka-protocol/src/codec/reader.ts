@@ -1,4 +1,4 @@
-import { type ApiError, type Uuid, utf8 } from '@trunkline/kernel';
+import { type ApiError, EMPTY_BYTES, type Uuid, retainHiddenClass, utf8 } from '@trunkline/kernel';
 import { malformed } from '../malformed.js';
 import { UUID_BYTES, readText, readUuid } from './text.js';
 
@@ -200,3 +200,5 @@ export class Reader {
     return this.bytes.subarray(from, from + length);
   }
 }
+
+retainHiddenClass(new Reader(EMPTY_BYTES));

@@ -1,6 +1,6 @@
-import { isFirstTime, utf8 } from '@trunkline/kernel';
+import { EMPTY_BYTES, isFirstTime, retainHiddenClass, utf8 } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
-import type { ChannelSpec } from '../../core/engine.js';
+import type { ChannelSpec, OutgoingMessage } from '../../core/engine.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import { HEADER } from '../../core/messages/headers.js';
 import { engineFor } from '../../core/engine-roles.js';
@@ -9,6 +9,20 @@ import { engineFor } from '../../core/engine-roles.js';
 const REJECTED_RETRY_MS = 300_000;
 const MAX_RECORD_BYTES = 524_288;
 const HEADERS = new Map([[HEADER.contentType, utf8('application/json')]]);
+
+/** A class, because these rare messages pass through the engine's code for all sends, which depends on their shape. */
+class TelemetryMessage implements OutgoingMessage {
+  readonly headers = HEADERS;
+  readonly isBestEffort = true;
+
+  constructor(
+    readonly channel: string,
+    readonly key: Uint8Array,
+    readonly value: Uint8Array,
+  ) {}
+}
+
+retainHiddenClass(new TelemetryMessage('', EMPTY_BYTES, EMPTY_BYTES));
 
 export type WriterDependencies = Pick<BusContext, 'engine' | 'clock' | 'logger' | 'instance'>;
 
@@ -69,8 +83,8 @@ export class TelemetryWriter {
 
   async #publish(records: readonly Uint8Array[]): Promise<void> {
     if (records.length === 0) return;
-    const message = { channel: this.spec.channel, key: utf8(this.deps.instance), headers: HEADERS, isBestEffort: true };
-    await this.deps.engine.publish(records.map((value) => ({ ...message, value })));
+    const key = utf8(this.deps.instance);
+    await this.deps.engine.publish(records.map((value) => new TelemetryMessage(this.spec.channel, key, value)));
   }
 
   /** The engine reports an outage itself. Any other failure is logged once. */

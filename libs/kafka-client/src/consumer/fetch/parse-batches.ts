@@ -1,4 +1,4 @@
-import { ApiError, type Crc32c } from '@trunkline/kernel';
+import { ApiError, type Crc32c, retainHiddenClass } from '@trunkline/kernel';
 import {
   BATCH_HEADER_BYTES,
   LOG_OVERHEAD_BYTES,
@@ -120,6 +120,10 @@ class BatchParser {
     return new FetchError(code, location, `cannot be read at offset ${position}: ${why}`, { advice });
   }
 }
+
+retainHiddenClass(
+  new BatchParser('', 0, 0, { crc32c: undefined, aborted: undefined, codecs: undefined, decompressedBytesMax: 0 }),
+);
 
 /** Returns the base offset of the next batch, if the response has it. A corrupt batch's own offsets are untrusted. */
 function offsetAfter(bytes: Uint8Array, at: number, size: number, position: number): number | undefined {
