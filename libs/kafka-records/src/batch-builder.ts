@@ -1,4 +1,4 @@
-import { type Compression, COMPRESSION_TYPES, type CompressionType, type Crc32c } from '@trunkline/kernel';
+import { type Compression, COMPRESSION_TYPES, type CompressionType, type Crc32c, retainHiddenClass } from '@trunkline/kernel';
 import type { BatchSlab } from './batch-slab.js';
 import { writeBigInt64, writeInt16, writeInt32, writeInt64 } from './big-endian.js';
 import { headerNameBytes } from './header-names.js';
@@ -212,6 +212,9 @@ function writeStamp(batch: Uint8Array, producerId: bigint, producerEpoch: number
   writeInt16(batch, BATCH.producerEpoch, producerEpoch);
   writeInt32(batch, BATCH.baseSequence, baseSequence);
 }
+
+// A real timestamp does not fit a 32-bit integer, so the first record changes a builder's hidden class.
+retainHiddenClass(new BatchBuilder({ crc32c: () => 0 }).add({ timestampMs: 2 ** 40 }));
 
 /** An upper bound on a record's encoded size, for any offset and timestamp. */
 export function recordBytesMax(

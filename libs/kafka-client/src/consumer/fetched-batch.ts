@@ -1,4 +1,4 @@
-import { ApiError, type Compression, type Offset } from '@trunkline/kernel';
+import { ApiError, type Compression, type Offset, retainHiddenClass } from '@trunkline/kernel';
 import { BATCH_HEADER_BYTES, RecordBatch, RecordCursor, sealBatchSubset } from '@trunkline/kafka-records';
 import type { KafkaErrorName } from '../error.js';
 import { FetchError } from './fetch-error.js';
@@ -139,3 +139,5 @@ export class BatchReader {
     return undefined;
   }
 }
+
+retainHiddenClass(new BatchReader(FetchedBatch.prototype, 0));
