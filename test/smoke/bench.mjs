@@ -94,6 +94,7 @@ export const benchChecks = [
   ['the jobs-in-flight benchmark reports results', () => checkSuiteRuns('jobs-in-flight', ...TINY_IN_FLIGHT_LOAD)],
   ['the events-in-flight benchmark reports results', () => checkSuiteRuns('events-in-flight', ...TINY_IN_FLIGHT_LOAD)],
   ['the job-operations benchmark reports results', () => checkSuiteRuns('job-operations', '--scale', '0.002')],
+  ['the cold-start benchmark reports results', () => checkSuiteRuns('cold-start', '--scale', '0.1')],
   ['the everyday benchmark reports results', () => checkSuiteRuns('everyday', '--load', '200/s', '--scale', '0.02')],
   ['the cluster-boot benchmark reports results', () => checkSuiteRuns('cluster-boot')],
   ['the empty-jobs benchmark reports results', () => checkSuiteRuns('empty-jobs', ...TINY_JOB_LOAD)],

@@ -227,7 +227,7 @@ const withFixture = (check) => async () => {
 
 function checkCoverage() {
   // bench.mjs runs these through their suites.
-  for (const role of ['in-flight', 'everyday', 'job-operations', 'mock-network.mjs', 'duckdb-query.mjs'])
+  for (const role of ['in-flight', 'everyday', 'job-operations', 'cold-start', 'mock-network.mjs', 'duckdb-query.mjs'])
     covered.add(role);
   const missing = readdirSync(new URL('../bench/roles/', import.meta.url)).filter((file) => !covered.has(file));
   assert.ok(missing.length === 0, `test/smoke/roles.mjs did not run ${missing.join(', ')}`);

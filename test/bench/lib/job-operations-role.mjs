@@ -9,10 +9,12 @@ export const PAYLOAD = { id: 1, text: 'x'.repeat(200) };
 const SENDS_IN_FLIGHT = 200;
 const POLL_MS = 5;
 
+/** @typedef {{ globalConcurrency?: number, runsPerSecond?: number }} Limits Both apply across all workers. */
+
 /**
  * @typedef {object} BenchQueue A new queue of tracked jobs, which have one attempt.
  * @property {(id: string) => Promise<unknown>} send
- * @property {(handle: (progress: (value: number) => Promise<void>) => unknown, globalConcurrency?: number) => Promise<unknown>} work
+ * @property {(handle: (progress: (value: number) => Promise<void>) => unknown, limits?: Limits) => Promise<unknown>} work
  * @property {() => Promise<unknown[]>} newestPayloads One page of the waiting jobs.
  * @property {(id: string, cron: string) => Promise<unknown>} schedule
  * @property {(limit: number) => Promise<unknown[]>} schedulePayloads
@@ -61,21 +63,25 @@ async function failAll(queue, jobs, succeeded) {
   isBroken = false;
 }
 
+/** @type {(queue: BenchQueue, jobs: number, limits: Limits) => Promise<number>} */
+async function workBacklog(queue, jobs, limits) {
+  const [first, all] = [countdown(1), countdown(jobs)];
+  await fill(queue, jobs);
+  const started = queue.work(() => (first.tick(), all.tick()), limits);
+  await first.ended;
+  const perSecond = await rateOf(jobs, () => all.ended);
+  await started;
+  return perSecond;
+}
+
 /**
  * Each resolves with its operations per second. A query or a single change is repeated `repeats` times.
  *
  * @type {Record<string, (queue: BenchQueue, jobs: number, repeats: number) => Promise<number>>}
  */
 const OPERATIONS = {
-  async limit(queue, jobs) {
-    const [first, all] = [countdown(1), countdown(jobs)];
-    await fill(queue, jobs);
-    const started = queue.work(() => (first.tick(), all.tick()), 5);
-    await first.ended;
-    const perSecond = await rateOf(jobs, () => all.ended);
-    await started;
-    return perSecond;
-  },
+  limit: (queue, jobs) => workBacklog(queue, jobs, { globalConcurrency: 5 }),
+  rate: (queue, jobs) => workBacklog(queue, jobs, { runsPerSecond: 1_000_000 }),
   async page(queue, jobs, repeats) {
     await fill(queue, jobs);
     const read = async () => {

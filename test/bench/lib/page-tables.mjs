@@ -38,6 +38,7 @@ const JOB_LINES = [
 
 const OPERATION_LINES = [
   ['Jobs under a `globalConcurrency` of 5', 'No', 'a globalConcurrency of 5'],
+  ['Jobs under a named limit that does not bind', 'No', 'a rate limit that does not bind'],
   ['Pages of 50 jobs with payloads', 'No', 'a page of 50 jobs with payloads'],
   ['Jobs that report progress', 'No', 'jobs that report progress'],
   ['Failed jobs, retried together', 'No', 'retrying all failed jobs'],

@@ -10,7 +10,8 @@ export const LOADS = {
   calls: { pattern: 'call' },
 };
 export const SEND_MS = 500;
-const WARM_UP_ROUNDS = 6;
+/** 10 s for each side. Code that full garbage collections keep deoptimizing only falls behind after about 5 s. */
+const WARM_UP_ROUNDS = 20;
 export const ROUNDS_PER_RUN = 5;
 
 /** Resolves with each site's rate in each round. */

@@ -10,6 +10,7 @@ const JOBS_MIN = 50;
 
 const OPERATIONS = {
   limit: { name: 'a globalConcurrency of 5', unit: 'jobs/s', jobs: 3_000, goal: { atLeast: 0.7, aim: 1.5 } },
+  rate: { name: 'a rate limit that does not bind', unit: 'jobs/s', jobs: 20_000, goal: { atLeast: 1.5, aim: 3 } },
   page: { name: 'a page of 50 jobs with payloads', unit: 'pages/s', jobs: 30_000, goal: { atLeast: 0.9, aim: 2 } },
   schedules: { name: 'a list of 1,000 schedules', unit: 'lists/s', jobs: 1_000, goal: { atLeast: 0.45, aim: 1 } },
   progress: { name: 'jobs that report progress', unit: 'jobs/s', jobs: 10_000, goal: { atLeast: 0.9, aim: 2 } },
@@ -27,6 +28,7 @@ const OPERATIONS = {
 /** The rounds before the measured one. They run the operation itself often enough for V8 to optimize its code. */
 const WARM_UPS = {
   limit: { rounds: 2, jobs: 3_000 },
+  rate: { rounds: 2, jobs: 10_000 },
   page: { rounds: 2, jobs: 3_000, repeats: 300 },
   schedules: { rounds: 2, jobs: 1_000, repeats: 10 },
   progress: { rounds: 2, jobs: 5_000 },

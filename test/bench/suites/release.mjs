@@ -1,10 +1,11 @@
-// The throughput of events, jobs and calls against the last release. Each version has a server and a process of its own.
+// The throughput of events, jobs and calls against the last release. In each run, each version has a new server and process.
 import { LAST_RELEASE } from '../../upgrade/release.mjs';
 import { RELEASE_GOAL as GOAL } from '../lib/goals.mjs';
 import { jobSystems } from '../lib/job-systems.mjs';
 import { median, scaled } from '../lib/measure.mjs';
-import { LOADS, ROUNDS_PER_RUN, SEND_MS, alternate, logRatios } from '../lib/round-trips.mjs';
+import { LOADS, SEND_MS, alternate, logRatios } from '../lib/round-trips.mjs';
 
+const ROUNDS_PER_PROCESS = 10;
 const WITH_METRICS = { ...LOADS.jobs, inFlight: 200, program: 'scraped-round-trips.mjs' };
 const WITH_CODEC = {
   ...LOADS.events,
@@ -42,11 +43,15 @@ export async function releaseSuite(report, runs, options) {
     const released = systems.find(({ peer, engine }) => peer !== undefined && engine === current.engine);
     if (released === undefined) continue;
     for (const [name, { goal = GOAL, ...load }] of loads) {
-      const measure = (...sites) => alternate(sites, load, runs * ROUNDS_PER_RUN, scaled(SEND_MS, options));
-      const rates = await current.withServer((one) => released.withServer((other) => measure(one, other)));
-      const [ours, yardstick] = rates.map(median);
+      const measure = (...sites) => alternate(sites, load, ROUNDS_PER_PROCESS, scaled(SEND_MS, options));
+      const pairs = [];
+      // A process keeps its heap's size and its optimized code for life, so two of one version can differ by a fifth.
+      for (let run = 0; run < runs; run++)
+        pairs.push(await current.withServer((one) => released.withServer((other) => measure(one, other))));
+      const sides = [0, 1].map((side) => pairs.map((rates) => rates[side]));
+      const [ours, yardstick] = sides.map((processes) => median(processes.map(median)));
       report.add({ name, mode: current.mode, unit: 'msg/s', ours, yardstickName: against, yardstick, goal });
-      logRatios(rates);
+      logRatios(sides.map((processes) => processes.flat()));
     }
   }
 }

@@ -11,10 +11,11 @@ operateOnRequest(async (name) => {
   await queue.waitUntilReady();
   return {
     send: (jobId) => queue.add('job', PAYLOAD, { jobId }),
-    async work(handle, globalConcurrency) {
+    async work(handle, { globalConcurrency, runsPerSecond } = {}) {
       if (globalConcurrency !== undefined) await queue.setGlobalConcurrency(globalConcurrency);
       const run = async (job) => void (await handle((value) => job.updateProgress(value)));
-      worker = new Worker(name, run, { connection, concurrency: CONCURRENCY });
+      const limiter = runsPerSecond && { max: runsPerSecond, duration: 1_000 };
+      worker = new Worker(name, run, { connection, concurrency: CONCURRENCY, ...(limiter && { limiter }) });
       await worker.waitUntilReady();
     },
     newestPayloads: async () => (await queue.getJobs('waiting', 0, PAGE_SIZE - 1)).map(({ data }) => data),

@@ -1,7 +1,7 @@
 // Two Nest apps in one process: one sends, lists and retries tracked jobs, and the other works them.
 import { Injectable } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
-import { Bus, TrunklineModule, Work, cron, json, queue } from '@trunkline/nest';
+import { Bus, TrunklineModule, Work, cron, json, limit, queue } from '@trunkline/nest';
 import { createEngine } from '../../lib/create-bus.mjs';
 import { decorateMethod, moduleOf } from '../../lib/in-flight-role.mjs';
 import { CONCURRENCY, PAGE_SIZE, PAYLOAD, operateOnRequest } from '../../lib/job-operations-role.mjs';
@@ -21,14 +21,15 @@ operateOnRequest(async (name) => {
   const jobs = bus.jobs(contract);
   return {
     send: (id) => bus.enqueue(contract, PAYLOAD, { id }),
-    work(handle, globalConcurrency) {
+    work(handle, { globalConcurrency, runsPerSecond } = {}) {
+      const rate = runsPerSecond && { limit: limit(name, { runs: runsPerSecond, perMs: 1_000 }) };
       class Handler {
         async process(_payload, message) {
           await handle((value) => message.progress(value));
         }
       }
       Injectable()(Handler);
-      decorateMethod(Handler, 'process', Work(contract, { concurrency: CONCURRENCY, globalConcurrency }));
+      decorateMethod(Handler, 'process', Work(contract, { concurrency: CONCURRENCY, globalConcurrency, rate }));
       return startApp('worker', [Handler]);
     },
     async newestPayloads() {
@@ -36,8 +37,8 @@ operateOnRequest(async (name) => {
       return page.jobs.map(({ payload }) => payload);
     },
     schedule: (id, pattern) => bus.schedules(contract).set(id, { recurrence: cron(pattern), payload: PAYLOAD }),
-    schedulePayloads: async (limit) =>
-      (await bus.schedules(contract).list({ limit })).items.map(({ payload }) => payload),
+    schedulePayloads: async (count) =>
+      (await bus.schedules(contract).list({ limit: count })).items.map(({ payload }) => payload),
     countFailed: async () => (await jobs.counts()).failed,
     retry: (id) => bus.job(contract, id).retry(),
     retryAll: () => jobs.retry(),
