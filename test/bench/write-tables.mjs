@@ -1,10 +1,12 @@
-// `npm run bench:tables -- [FILE]` writes the tables of docs/performance.md from the results of one documented run.
+// `npm run bench:tables -- [FILE]` writes the tables of docs/performance.md, and its chart there and in the README, from
+// the results of one documented run.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
-import { figuresOf, withTables } from './lib/page-tables.mjs';
+import { figuresOf, withChart, withTables } from './lib/page-tables.mjs';
 import { DOCUMENTED_FILE } from './lib/report.mjs';
 import { DOCUMENTED } from './suites/index.mjs';
 
 const PAGE = 'docs/performance.md';
+const README = 'README.md';
 const file = process.argv[2] ?? DOCUMENTED_FILE;
 
 try {
@@ -15,8 +17,11 @@ try {
   if (missing.length > 0) throw new Error(`it lacks ${missing.join(', ')}; run the whole documented set`);
   if (scale !== 1) throw new Error(`it was measured with --scale ${scale}`);
   if (failed.length > 0) throw new Error(`these suites failed: ${failed.join(', ')}`);
-  writeFileSync(PAGE, withTables(readFileSync(PAGE, 'utf8').replaceAll('\r\n', '\n'), figuresOf(rows)));
-  console.log(`Wrote the tables of ${PAGE}. Update the figures in its text, and in the README, from the same run.`);
+  const figure = figuresOf(rows);
+  const [page, readme] = [PAGE, README].map((path) => withChart(readFileSync(path, 'utf8').replaceAll('\r\n', '\n'), figure));
+  writeFileSync(PAGE, withTables(page, figure));
+  writeFileSync(README, readme);
+  console.log(`Wrote the tables of ${PAGE}, and the charts. Update the figures in its text, and in the README, from the same run.`);
 } catch (error) {
   console.error(`could not write the tables from ${file}: ${error.message}`);
   process.exit(1);

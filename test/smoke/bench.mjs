@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { figuresOf, withTables } from '../bench/lib/page-tables.mjs';
+import { figuresOf, withChart, withTables } from '../bench/lib/page-tables.mjs';
 import { Report } from '../bench/lib/report.mjs';
 import { tempDirectory } from '../bench/lib/servers.mjs';
 import { runScript } from './run-script.mjs';
@@ -75,6 +75,10 @@ function checkPageTables() {
   const withoutFigures = (text) => text.replaceAll(/(?<=\| )[\d.,]+(?= \|)/g, '');
   assert.equal(withoutFigures(written), withoutFigures(page), 'the page and page-tables.mjs have different tables');
   assert.match(written, /^\| BullMQ \| Yes \| 12,300 \| 12,300 \|$/m);
+  for (const text of [page, readFileSync('README.md', 'utf8')]) {
+    const charted = withChart(text, (_suite, name) => (name.includes('200') ? 12_345 : 987));
+    assert.match(charted, /^  y-axis 0 --> 12300\n  bar \[987, 987, 987, 12300, 12300, 12300\]$/m);
+  }
 
   const row = { suite: 'suite', name: 'load', mode: 'broker', ours: 1, yardstick: 'peer', yardstickValue: 2 };
   const figure = figuresOf([row, { ...row, yardstick: 'missing', yardstickValue: null }]);

@@ -1,4 +1,4 @@
-// The tables of docs/performance.md, filled from the rows that `npm run bench -- --documented` has saved.
+// The tables and the chart of docs/performance.md, filled from the rows that `npm run bench -- --documented` has saved.
 
 /** @typedef {(suite: string, name: string, system: string) => number} Figure */
 
@@ -101,6 +101,12 @@ const TABLES = {
     cells: (figure, name) =>
       ['broker', 'redis', 'BullMQ'].map((system) => rounded(figure('job-operations', name, system), 3)),
   },
+  Starts: {
+    title: 'Milliseconds',
+    columns: ['Broker', 'Redis', 'BullMQ'],
+    lines: [['From the launch to the first job', 'No', 'launch to the first job']],
+    cells: (figure, name) => ['broker', 'redis', 'BullMQ'].map((system) => rounded(figure('cold-start', name, system), 3)),
+  },
   Events: inFlightTable('Events a second', 'events-in-flight', 'events', EVENT_LINES),
   Calls: {
     title: 'Calls',
@@ -158,4 +164,33 @@ export function withTables(page, figure) {
     sections[index] = sections[index].replace(/(^\|.*\n)+/m, () => table.join(''));
   }
   return sections.join('');
+}
+
+const CHART = /^```mermaid\nxychart-beta[^`]*```$/m;
+
+/**
+ * Replaces a page's chart with the jobs a second of the systems that flush.
+ *
+ * @type {(page: string, figure: Figure) => string}
+ */
+export function withChart(page, figure) {
+  if (!CHART.test(page)) throw new Error('a page lacks its Mermaid block that starts with "xychart-beta"');
+  const bars = [1, 200].flatMap((sends) =>
+    JOB_LINES.filter(([, flushes]) => flushes === 'Yes').map(([label, , system]) => ({
+      label: `"${label}, ${sends} in flight"`,
+      rate: Number(figure('jobs-in-flight', `tracked jobs, ${sends} in flight`, system).toPrecision(3)),
+    })),
+  );
+  const rates = bars.map(({ rate }) => rate);
+  const chart = [
+    '```mermaid',
+    'xychart-beta horizontal',
+    '  title "Tracked jobs a second, with every write flushed"',
+    `  x-axis [${bars.map(({ label }) => label).join(', ')}]`,
+    // By default, the axis would start at the lowest rate.
+    `  y-axis 0 --> ${Math.max(...rates)}`,
+    `  bar [${rates.join(', ')}]`,
+    '```',
+  ];
+  return page.replace(CHART, chart.join('\n'));
 }
