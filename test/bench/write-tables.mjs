@@ -18,10 +18,14 @@ try {
   if (scale !== 1) throw new Error(`it was measured with --scale ${scale}`);
   if (failed.length > 0) throw new Error(`these suites failed: ${failed.join(', ')}`);
   const figure = figuresOf(rows);
-  const [page, readme] = [PAGE, README].map((path) => withChart(readFileSync(path, 'utf8').replaceAll('\r\n', '\n'), figure));
+  const [page, readme] = [PAGE, README].map((path) =>
+    withChart(readFileSync(path, 'utf8').replaceAll('\r\n', '\n'), figure),
+  );
   writeFileSync(PAGE, withTables(page, figure));
   writeFileSync(README, readme);
-  console.log(`Wrote the tables of ${PAGE}, and the charts. Update the figures in its text, and in the README, from the same run.`);
+  console.log(
+    `Wrote the tables of ${PAGE}, and the charts. Update the figures in its text, and in the README, from the same run.`,
+  );
 } catch (error) {
   console.error(`could not write the tables from ${file}: ${error.message}`);
   process.exit(1);

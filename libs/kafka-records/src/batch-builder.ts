@@ -1,4 +1,10 @@
-import { type Compression, COMPRESSION_TYPES, type CompressionType, type Crc32c, retainHiddenClass } from '@trunkline/kernel';
+import {
+  type Compression,
+  COMPRESSION_TYPES,
+  type CompressionType,
+  type Crc32c,
+  retainHiddenClass,
+} from '@trunkline/kernel';
 import type { BatchSlab } from './batch-slab.js';
 import { writeBigInt64, writeInt16, writeInt32, writeInt64 } from './big-endian.js';
 import { headerNameBytes } from './header-names.js';

@@ -105,7 +105,8 @@ const TABLES = {
     title: 'Milliseconds',
     columns: ['Broker', 'Redis', 'BullMQ'],
     lines: [['From the launch to the first job', 'No', 'launch to the first job']],
-    cells: (figure, name) => ['broker', 'redis', 'BullMQ'].map((system) => rounded(figure('cold-start', name, system), 3)),
+    cells: (figure, name) =>
+      ['broker', 'redis', 'BullMQ'].map((system) => rounded(figure('cold-start', name, system), 3)),
   },
   Events: inFlightTable('Events a second', 'events-in-flight', 'events', EVENT_LINES),
   Calls: {

@@ -39,5 +39,12 @@ export async function coldStartSuite(report, runs, options) {
   const [peer, ...ours] = sides;
   const against = { yardstickName: peer.system, yardstick: median(peer.times) };
   for (const { system: mode, times } of ours)
-    report.add({ name: 'launch to the first job', unit: 'ms', mode, ours: median(times), ...against, goal: GOALS[mode] });
+    report.add({
+      name: 'launch to the first job',
+      unit: 'ms',
+      mode,
+      ours: median(times),
+      ...against,
+      goal: GOALS[mode],
+    });
 }

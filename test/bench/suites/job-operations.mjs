@@ -28,7 +28,7 @@ const OPERATIONS = {
 /** The rounds before the measured one. They run the operation itself often enough for V8 to optimize its code. */
 const WARM_UPS = {
   limit: { rounds: 2, jobs: 3_000 },
-  rate: { rounds: 2, jobs: 10_000 },
+  rate: { rounds: 2, jobs: 20_000 },
   page: { rounds: 2, jobs: 3_000, repeats: 300 },
   schedules: { rounds: 2, jobs: 1_000, repeats: 10 },
   progress: { rounds: 2, jobs: 5_000 },

@@ -65,14 +65,14 @@ export class BatchPermits {
   }
 
   /** Requests the permit of a new batch. */
-  open(name: string, member: BatchMember): Promise<RatePermit> {
+  open(name: string, member: BatchMember, isNewcomer: boolean): Promise<RatePermit> {
     const { clock, batches } = this.deps;
     const permit: OpenPermit = {
       name,
       batchKey: member.batchKey,
       expiresAtMs: clock.monotonicMs() + batches.waitMs + LATE_MS,
       // The request waits for the messages that are delivered together with the first.
-      response: Promise.resolve().then(() => this.#acquire(permit)),
+      response: Promise.resolve().then(() => this.#acquire(permit, isNewcomer)),
       count: 0,
       cost: 0,
       paidCount: 0,
@@ -93,7 +93,7 @@ export class BatchPermits {
     return { isAcquired, nextMs: isAcquired ? this.deps.accounts.waitMs(permit.name) : nextMs };
   }
 
-  async #acquire(permit: OpenPermit): Promise<RatePermit> {
+  async #acquire(permit: OpenPermit, isNewcomer: boolean): Promise<RatePermit> {
     const { accounts, batches, spendMsOf } = this.deps;
     const others = [...this.#open].filter((other) => other.paidCount > 0 && !other.hasStarted);
     const taken = others.reduce((sum, { count, paidCount }) => sum + Math.max(count, paidCount), 0);
@@ -106,7 +106,7 @@ export class BatchPermits {
       // empty, so it waits until that one has started.
       if (count < wanted.count && others.some((other) => other.hasBacklog)) return response;
       Object.assign(permit, { paidCount: count, paidMs: spendMsOf(cost), hasBacklog: wakes.length > 0 });
-      response = await accounts.acquire(permit.name, permit.paidMs);
+      response = await accounts.acquire(permit.name, permit.paidMs, isNewcomer);
     } finally {
       if (!response.isAcquired) this.#open.delete(permit);
     }

@@ -1,6 +1,16 @@
 import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@trunkline/test-support';
-import { Embed, processOf, record, runs, send, server, started, useLimitWorld, world } from '../../../../test/limit-world.js';
+import {
+  Embed,
+  processOf,
+  record,
+  runs,
+  send,
+  server,
+  started,
+  useLimitWorld,
+  world,
+} from '../../../../test/limit-world.js';
 import { limit } from '../../../core/options/named-limit.js';
 import { LimitAccounts } from './limit-accounts.js';
 import { LimitPrices } from './limit-prices.js';
