@@ -22,25 +22,8 @@ export interface RowRange {
 /** Explains why a statement has not found a row waiting. */
 export interface TableView {
   readonly snapshot: Snapshot;
-  /** The positions of rows that the engine has rejected. A poll includes all that precede its search. */
-  readonly rejected: Pick<ReadonlySet<number>, 'has'>;
-}
-
-/** Where a relay searches for its rows. */
-export interface RowSearch {
-  /** Regular expressions for the labels of other servers. */
-  readonly foreign: readonly string[];
-  /** The first position to search. */
-  readonly from: number;
-  /** A poll also searches the table's oldest waiting row, and {@link RECHECKED_POSITIONS} from this position on. */
-  readonly recheckFrom: number;
-}
-
-export interface TableEnd {
-  /** The position after the table's last row. */
-  readonly position: number;
-  /** The virtual ids of the open transactions that may have an earlier position. */
-  readonly writers: ReadonlySet<string>;
+  /** The positions of rows that the engine has rejected. */
+  readonly rejected: ReadonlySet<number>;
 }
 
 export interface Poll extends TableView {
@@ -48,8 +31,6 @@ export interface Poll extends TableView {
   readonly oldest: number | undefined;
   /** The position of the oldest waiting row of all, if that belongs to another server. */
   readonly oldestForeign: number | undefined;
-  /** The position of the table's last row. */
-  readonly last: number | undefined;
   /** Whether this transaction has the relay lock. */
   readonly isLocked: boolean;
   /** Whether this transaction is REPEATABLE READ or SERIALIZABLE. */
@@ -74,8 +55,6 @@ const IS_OWN_ROW = `position = $7::text::bigint AND ${TRANSACTION_ID} = $8`;
 const BATCH_BYTES_MAX = 4_194_304;
 /** A poll reports only this many of the newest rejected rows. */
 const POLLED_REJECTED_MAX = 1_000;
-/** How many of the positions before its search a poll reads again. */
-export const RECHECKED_POSITIONS = 500;
 /** The part of the headers that has the server's label. PostgreSQL reads it without loading a payload's copy. */
 const LABEL = 'substr(headers, 1, 64)';
 
@@ -187,55 +166,44 @@ LATERAL (SELECT ${IS_WAITING} AS waits FROM ${this.#table} WHERE position BETWEE
    * The rows need a statement of their own, because this one may still see those that the previous holder has sent.
    * `withRejected` also reads the rejected rows before the oldest waiting one.
    */
-  async poll(sql: Sql, lock: RelayLock, search: RowSearch, withRejected: boolean): Promise<Poll> {
+  async poll(sql: Sql, lock: RelayLock, foreign: readonly string[], withRejected: boolean): Promise<Poll> {
     await this.location?.find(sql);
     const tryLock = tryRelayLock(this.name, lock);
-    const at = tryLock.parameters.length;
-    const oldestOwn = (positions: string): string => `(SELECT position FROM ${this.#table} WHERE ${positions}
-    AND ${IS_WAITING} AND ${LABEL} !~ ALL(labels) ORDER BY position LIMIT 1)`;
     const rejected = `array_to_string(ARRAY(SELECT position FROM ${this.#table}
-  WHERE position >= start AND position < coalesce(oldest, ${Number.MAX_SAFE_INTEGER}) AND NOT ${IS_WAITING}
+  WHERE position < coalesce(oldest, ${Number.MAX_SAFE_INTEGER}) AND NOT ${IS_WAITING}
   ORDER BY position DESC LIMIT ${POLLED_REJECTED_MAX}), ',')`;
     const [row = {}] = await rowsOf(
       sql,
       `SELECT oldest::text AS oldest, CASE WHEN first IS DISTINCT FROM oldest THEN first::text END AS other,
-  (SELECT max(position) FROM ${this.#table})::text AS last, ${SNAPSHOT} AS snapshot, ${withRejected ? rejected : `''`} AS rejected,
+  ${SNAPSHOT} AS snapshot, ${withRejected ? rejected : `''`} AS rejected,
   CASE WHEN oldest IS NOT NULL THEN ${tryLock.text} END AS taken, current_setting('transaction_isolation') AS level,
   NOT has_table_privilege(outbox, 'DELETE') OR row_security_active(outbox) AS restricted,
   ${this.location?.restoreSearchPath('outbox') ?? `''`} AS path
 FROM (SELECT min(position) AS first FROM ${this.#table} WHERE ${IS_WAITING}) AS waiting,
-  (SELECT string_to_array($${at + 1}, ' ') AS labels, $${at + 2}::text::bigint AS start, $${at + 3}::text::bigint AS again,
-    $${at + 4}::text AS outbox) AS search,
-  LATERAL (SELECT coalesce(${oldestOwn('position = first')},
-    ${oldestOwn(`position >= again AND position < least(start, again + ${RECHECKED_POSITIONS})`)},
-    ${oldestOwn('position >= start')}) AS oldest OFFSET 0) AS own`,
-      [
-        ...tryLock.parameters,
-        labelPatterns(search.foreign),
-        String(search.from),
-        String(search.recheckFrom),
-        this.#table,
-      ],
+  (SELECT (SELECT position FROM ${this.#table} WHERE ${IS_WAITING}
+    AND ${LABEL} !~ ALL(string_to_array($${tryLock.parameters.length + 1}, ' ')) ORDER BY position LIMIT 1) AS oldest OFFSET 0) AS own,
+  (SELECT $${tryLock.parameters.length + 2}::text AS outbox) AS named`,
+      [...tryLock.parameters, labelPatterns(foreign), this.#table],
     );
-    const [[oldest], [oldestForeign], [last]] = [
-      toNumbers(row['oldest']),
-      toNumbers(row['other']),
-      toNumbers(row['last']),
-    ];
+    const [[oldest], [oldestForeign]] = [toNumbers(row['oldest']), toNumbers(row['other'])];
     const [isLocked, isRestricted] = [row['taken'] === true, row['restricted'] === true];
     const isAboveReadCommitted = !String(row['level']).startsWith('read ');
-    const view = toView(row, search.from);
-    return { oldest, oldestForeign, last, isLocked, isRestricted, isAboveReadCommitted, ...view };
+    return { oldest, oldestForeign, isLocked, isRestricted, isAboveReadCommitted, ...toView(row) };
   }
 
-  /** The oldest waiting messages, in order, except those of the `skipped` channels and of other servers. */
-  oldest(sql: Sql, limit: number, skipped: readonly string[], search: RowSearch): Promise<readonly OutboxRow[]> {
-    return this.#select(sql, `channel <> ALL(string_to_array($1, ','))`, skipped.join(','), search, limit);
+  /** The oldest waiting messages, in order, except those of the `skipped` channels and the `foreign` labels. */
+  oldest(
+    sql: Sql,
+    limit: number,
+    skipped: readonly string[],
+    foreign: readonly string[],
+  ): Promise<readonly OutboxRow[]> {
+    return this.#select(sql, `channel <> ALL(string_to_array($1, ','))`, skipped.join(','), foreign, limit);
   }
 
   /** The oldest waiting message of one channel. */
-  oldestOf(sql: Sql, channel: string, search: RowSearch): Promise<readonly OutboxRow[]> {
-    return this.#select(sql, 'channel = $1', channel, search, 1);
+  oldestOf(sql: Sql, channel: string, foreign: readonly string[]): Promise<readonly OutboxRow[]> {
+    return this.#select(sql, 'channel = $1', channel, foreign, 1);
   }
 
   /** The statement with which an operator gives the rows of the label `from` to the server of the label `to`. */
@@ -249,7 +217,7 @@ FROM (SELECT min(position) AS first FROM ${this.#table} WHERE ${IS_WAITING}) AS 
     sql: Sql,
     condition: string,
     parameter: string,
-    { foreign, from }: RowSearch,
+    foreign: readonly string[],
     limit: number,
   ): Promise<readonly OutboxRow[]> {
     const rows = await rowsOf(
@@ -259,9 +227,9 @@ FROM (SELECT min(position) AS first FROM ${this.#table} WHERE ${IS_WAITING}) AS 
   SELECT *, sum(bytes) OVER (ORDER BY position) - bytes AS before
   FROM (SELECT *, coalesce(octet_length(value), 0) + octet_length(headers) AS bytes
     FROM ${this.#table} WHERE ${IS_WAITING} AND ${condition} AND ${LABEL} !~ ALL(string_to_array($2, ' '))
-    AND position >= $3::text::bigint ORDER BY position LIMIT $4) AS next
-) AS sized WHERE before < $5 ORDER BY sized.position`,
-      [parameter, labelPatterns(foreign), String(from), limit, BATCH_BYTES_MAX],
+    ORDER BY position LIMIT $3) AS next
+) AS sized WHERE before < $4 ORDER BY sized.position`,
+      [parameter, labelPatterns(foreign), limit, BATCH_BYTES_MAX],
     );
     return rows.map(toOutboxRow);
   }
@@ -276,14 +244,6 @@ FROM (SELECT min(position) AS first FROM ${this.#table} WHERE ${IS_WAITING}) AS 
   }
 
   // The statements below are the relay's. They follow a `poll`, which has set the transaction's `search_path`.
-
-  /** An INSERT locks the table before it gets a position, and the locks are read after this statement's snapshot. */
-  async end(sql: Sql): Promise<TableEnd> {
-    const text = `SELECT (SELECT max(position) + 1 FROM ${this.name})::text AS next, string_agg(virtualtransaction, ',') AS writers
-FROM pg_locks WHERE relation = to_regclass($1) AND mode = 'RowExclusiveLock'`;
-    const [{ next, writers } = {}] = await rowsOf(sql, text, [this.name]);
-    return { position: Number(next), writers: new Set(typeof writers === 'string' ? writers.split(',') : []) };
-  }
 
   /** The channel and the label of a row. Undefined if the row has been sent, or has no label. */
   async destinationOf(sql: Sql, position: number): Promise<{ channel: string; label: string } | undefined> {
@@ -330,13 +290,8 @@ FROM pg_locks WHERE relation = to_regclass($1) AND mode = 'RowExclusiveLock'`;
   }
 }
 
-/** The statement has not read the rows before `from`, so each of those may be rejected. */
-function toView(row: Readonly<Record<string, unknown>>, from = 0): TableView {
-  const rejected = new Set(toNumbers(row['rejected']));
-  return {
-    snapshot: new Snapshot(row['snapshot']),
-    rejected: { has: (position) => position < from || rejected.has(position) },
-  };
+function toView(row: Readonly<Record<string, unknown>>): TableView {
+  return { snapshot: new Snapshot(row['snapshot']), rejected: new Set(toNumbers(row['rejected'])) };
 }
 
 function toNumbers(list: unknown): readonly number[] {
