@@ -73,7 +73,7 @@ describe.each<[number, (keyof typeof INSTRUMENTS)[]]>([
     const nest = ['common', 'core', 'microservices', 'platform-express'].map((name) => `@nestjs/${name}@${major}`);
     const recipes = [
       '@nestjs/cache-manager@12',
-      'cache-manager@7', // With version 8, Nest's module logs a warning about its default store.
+      'cache-manager@8',
       `@nestjs/config@${major === 10 ? 4 : 12}`,
       'class-validator@0.14',
       'zod@4',

@@ -5,7 +5,11 @@ import { FAILED, REJECTED, type Recipe, controller, inputOf } from './recipe.js'
 
 function counting(...decorators: MethodDecorator[]) {
   let runs = 0;
-  return { imports: [CacheModule.register()], controllers: [controller(decorators, [], () => ++runs)] };
+  // With cache-manager 8, Nest's module cannot limit the size of the default store, and warns unless it has no limit.
+  return {
+    imports: [CacheModule.register({ max: Infinity })],
+    controllers: [controller(decorators, [], () => ++runs)],
+  };
 }
 
 const LIKE_A_REQUEST = { method: 'GET', originalUrl: '/prices' };
