@@ -22,7 +22,7 @@ export async function countDeadLetters(session: Session, groups?: readonly strin
     const redriven = await countResolved(inspector, each, session.signal).catch((reason: unknown) => {
       if (!(reason instanceof KafkaError)) throw reason;
       const markers = channelFor(each.group, 'redriven');
-      session.print.note(`cannot read ${markers}, so resolved dead letters count as open: ${reason.message}`);
+      session.print.note(`cannot read ${markers}, so closed dead letters count as open: ${reason.message}`);
       return 0;
     });
     counts.push({ group: each.group, letters: each.letters.end - each.letters.start, redriven });

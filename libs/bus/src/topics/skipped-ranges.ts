@@ -16,7 +16,7 @@ export interface SkippedRange {
   /** The first offset after the range. It is absent while the range is open, until an owner has the kind's handler. */
   readonly until?: number;
   readonly sinceMs: number;
-  /** Ends an open range even if its next owner handles the kind without closing it, as one of 0.10.0 does. */
+  /** Ends an open range even if its next owner handles the kind without closing it. */
   readonly untilMs: number;
   /** The range is the recent part of a longer one, so the event at `from` may be too old to belong to it. */
   readonly isRecentPart?: true;

@@ -41,6 +41,6 @@ it('warns once, and stays healthy, if the server refuses to delete', async () =>
   jest.spyOn(admin, 'deleteBefore').mockRejectedValue(new TrunklineError('ENGINE_REFUSED', 'denied'));
   await bus.deadLetters('orders.shop').discard(0);
   await world.pass(10 * DAY_MS);
-  expect(logger.messages('warn')).toEqual([expect.stringContaining('resolved dead letters cannot be deleted')]);
+  expect(logger.messages('warn')).toEqual([expect.stringContaining('closed dead letters cannot be deleted')]);
   expect(bus.health().status).toBe('up');
 });

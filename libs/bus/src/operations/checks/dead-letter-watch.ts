@@ -62,7 +62,7 @@ export class DeadLetterWatch {
       delayMs = Infinity;
       const advice = 'grant what "trunkline plan" lists as optional, and restart';
       logger.warn(
-        `${this.#channels.letters.channel}: resolved dead letters cannot be deleted, so they stay until they expire; ${advice}`,
+        `${this.#channels.letters.channel}: closed dead letters cannot be deleted, so they stay until they expire; ${advice}`,
         { error: reason.message },
       );
     });
