@@ -31,7 +31,7 @@ export async function* keysAfter(
 ): AsyncGenerator<string> {
   for (let after = start; ;) {
     const page = await store.list(pageSize, after, signal);
-    if (page.some((key) => key <= (after ?? '')))
+    if (page.some((key) => after !== undefined && key <= after))
       throw new Error('the store must implement the argument `after` of `list`');
     yield* page;
     if (page.length < Math.min(pageSize, S3_PAGE_SIZE)) return;

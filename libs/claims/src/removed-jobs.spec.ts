@@ -89,3 +89,48 @@ it("finds a tenant's stored results behind many other payloads, also in the temp
   expect(await claims.removeResults({ queue: 'print', tenant: 'ada' })).toBe(1);
   expect(contents().filter((content) => content !== 'event')).toEqual(['removed']);
 });
+
+it('leaves no job without its result if another erasure ends during the listing', async () => {
+  const [isListing, mayList] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const list: PayloadStore['list'] = async (...range) => {
+    isListing.resolve();
+    await mayList.promise;
+    return await store.list(...range);
+  };
+  const admin = world.bus('admin', { claims: claimCheck({ store: { ...store, list }, clock: world.clock }) });
+  await Promise.all([admin.start(), bus.work(Print, (page) => `printed ${page}`).ready()]);
+  const slowErasure = admin.tenant(Print, 'ada').erase();
+  await isListing.promise;
+  await bus.tenant(Print, 'ada').erase();
+  const job = bus.job(Print, (await bus.enqueue(Print, 'welcome', { tenant: 'ada' })).id);
+  await job.result();
+  mayList.resolve();
+  await slowErasure;
+  expect({ status: await job.status(), contents: contents() }).toEqual({
+    status: undefined,
+    contents: ['removed', 'removed'],
+  });
+});
+
+it("erases a tenant whose bucket has an object for the prefix itself, as S3's console creates for a folder", async () => {
+  objects.set('2000000000000-D4Tuekd4yJ9aaaaaaaaaaa', utf8('result'));
+  const list: PayloadStore['list'] = async (limit, after) =>
+    after === undefined ? ['', ...(await store.list(limit - 1))] : await store.list(limit, after);
+  const admin = world.bus('admin', { claims: claimCheck({ store: { ...store, list }, clock: world.clock }) });
+  await admin.start();
+  expect(await admin.tenant(Print, 'ada').erase()).toMatchObject({ claims: 1 });
+});
+
+it("removes a tenant's many results with a bounded number of concurrent requests", async () => {
+  const [resultOf, reads] = [
+    { queue: 'print', tenant: 'ada' },
+    { running: 0, most: 0 },
+  ];
+  for (let at = 0; at < 200; at++) await claims.put(utf8('result'), { resultOf });
+  const get: PayloadStore['get'] = (...read) => {
+    reads.most = Math.max(reads.most, ++reads.running);
+    return store.get(...read).finally(() => (reads.running -= 1));
+  };
+  const count = await claimCheck({ store: { ...store, get } }).removeResults(resultOf);
+  expect({ count, mostReads: reads.most }).toEqual({ count: 200, mostReads: 64 });
+});

@@ -40,10 +40,10 @@ export async function eraseTenant(failures: GroupFailures, stored: EngineQueue, 
   // A run may send until its worker learns of the cancellation. That job cannot start, and the second pass erases it.
   const isLeft = await whileSlowed(deps.clock, stored, tenant, async () => {
     await runPass();
-    const isPending = await pollWhile(deps.clock, (hasJobs) => hasJobs, runPass);
-    // No job can finish while the tenant is slowed, so this deletes no result of a job that stays.
+    // A new job can finish during the listing if another call has ended the slowdown. The next pass erases that job, so
+    // that none stays without its result.
     await payloads.deleteUnnamedResults();
-    return isPending;
+    return await pollWhile(deps.clock, (isPending) => isPending, runPass);
   });
   if (isLeft) {
     const detail = 'its failed jobs keep being retried; erase the tenant again';
