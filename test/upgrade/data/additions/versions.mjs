@@ -84,6 +84,7 @@ import * as slowedJobs from './scenarios/slowed-jobs.mjs';
 import * as stateCopy from './scenarios/state-copy.mjs';
 import * as statedRetention from './scenarios/stated-retention.mjs';
 import * as storedJobs from './scenarios/stored-jobs.mjs';
+import * as tenantResults from './scenarios/tenant-results.mjs';
 import * as tenantWaits from './scenarios/tenant-waits.mjs';
 import * as trackedJobs from './scenarios/tracked-jobs.mjs';
 import * as transactions from './scenarios/transactions.mjs';
@@ -202,4 +203,5 @@ export const VERSIONS = {
       postgres: { outboxStore },
     },
   },
+  'v29-results': { stores: { 'single-node': { tenantResults } } },
 };
