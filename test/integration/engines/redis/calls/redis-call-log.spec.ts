@@ -78,7 +78,7 @@ describeUnless(whyLeftOut('redis-server'), "a call's router and the log of Redis
   it('logs everything on a server without set_repl', async () => {
     const { lua, sha } = script(ROUTER.lua.replaceAll(/redis\.(set_repl|REPL_\w+)/g, 'redis.missing'), '');
     jest.replaceProperty(ROUTER, 'lua', lua);
-    jest.replaceProperty(ROUTER, 'sha', sha);
+    jest.spyOn(ROUTER, 'sha', 'get').mockReturnValue(sha);
     const server = await durableServer();
     const logIn = await startServices(server);
     await logIn('secret');
