@@ -13,14 +13,15 @@ const NODE_MODULES = builtinModules.flatMap((name) => [name, `node:${name}`]);
 
 /**
  * Every app loads nearly all of the kernel and the bus, which automatic splitting would spread over sixty files. A group
- * also takes the modules that it imports, unless an earlier one has them. The middle group therefore keeps those that
- * the broker and the client share with the bus, so that these two do not load the bus.
+ * also takes the modules that it imports, unless an earlier one has them. The broker and the client need only parts of
+ * `shared`, and the CLI's help and the codecs only `bus-core`, so these groups keep them from loading the whole bus.
  *
  * @type {import('rolldown').CodeSplittingGroup[]}
  */
 const LIB_CHUNKS = [
   { name: 'kernel', test: /[\\/]libs[\\/]kernel[\\/]dist[\\/]/ },
   { name: 'shared', test: /[\\/]libs[\\/](platform|job-store|call-router)[\\/]dist[\\/]/, entriesAware: true },
+  { name: 'bus-core', test: /[\\/]libs[\\/]bus[\\/]dist[\\/]core[\\/]/ },
   { name: 'bus', test: /[\\/]libs[\\/]bus[\\/]dist[\\/]/ },
 ];
 
