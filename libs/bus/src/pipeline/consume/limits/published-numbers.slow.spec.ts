@@ -27,6 +27,7 @@ function busiestWindow(perMs: number): number {
 describe("a provider's published numbers", () => {
   it.each<[NamedLimitOptions & { perMs: number }, number, number]>([
     [{ perMs: 1_000, runs: 10 }, 1, 0.85],
+    [{ perMs: 1_000, runs: 500 }, 1, 0.85], // These runs are cheap enough to share their requests.
     [{ perMs: 5_000, runs: 20 }, 1, 0.85],
     [{ perMs: 10_000, runs: 100 }, 1, 0.9],
     [{ perMs: 60_000, runs: 3 }, 1, 0.9],
