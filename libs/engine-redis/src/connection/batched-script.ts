@@ -1,5 +1,6 @@
 import { TrunklineError } from '@trunkline/bus/engine';
-import type { Argument, Connection } from './connection.js';
+import type { Argument } from './command-parts.js';
+import type { Connection } from './connection.js';
 import { slotPrefix } from './slot-guard.js';
 import { isCrossSlotError } from '../errors.js';
 import type { Script } from '../script.js';

@@ -1,4 +1,5 @@
 import type { Redis } from 'ioredis';
+import { type Argument, commandParts } from './command-parts.js';
 import { ioredis } from './ioredis.js';
 
 /** A smaller argument costs less to copy than to write separately. */
@@ -14,25 +15,16 @@ export function isWorthNotCopying(argument: unknown): boolean {
  * Like `client.call`, which copies the whole command into a new buffer. Here the socket gets the Buffers among the
  * arguments themselves, so they must not change until Redis has responded, and never after a rejection.
  */
-export function callUncopied(
-  client: Redis,
-  name: string,
-  args: readonly (string | number | Buffer)[],
-): Promise<unknown> {
+export function callUncopied(client: Redis, name: string, args: readonly Argument[]): Promise<unknown> {
   Command ??= ioredis().Command;
   const command = new Command(name, [...args], { replyEncoding: 'utf8' });
   const { stream } = client;
   // ioredis calls this only when it writes the command to the socket, and then writes the returned rest.
-  command.toWritable = (): string => {
-    let text = `*${args.length + 1}\r\n$${name.length}\r\n${name}\r\n`;
-    for (const argument of args) {
-      if (typeof argument === 'object') {
-        client.stream.write(`${text}$${argument.length}\r\n`);
-        client.stream.write(argument);
-        text = '\r\n';
-      } else text += `$${Buffer.byteLength(String(argument))}\r\n${argument}\r\n`;
-    }
-    return text;
+  command.toWritable = (): string | Buffer => {
+    const parts = commandParts(name, args);
+    const rest = parts.pop()!;
+    for (const part of parts) client.stream.write(part);
+    return rest;
   };
   stream.cork();
   try {
