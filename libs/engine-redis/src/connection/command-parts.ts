@@ -9,8 +9,16 @@ export function commandParts(name: string, args: readonly Argument[]): (string |
     if (typeof argument === 'object') {
       parts.push(`${text}$${argument.length}\r\n`, argument);
       text = '\r\n';
-    } else text += `$${Buffer.byteLength(String(argument))}\r\n${argument}\r\n`;
+    } else {
+      const value = typeof argument === 'string' ? argument : digitsOf(argument);
+      text += `$${Buffer.byteLength(value)}\r\n${value}\r\n`;
+    }
   }
   parts.push(text);
   return parts;
+}
+
+/** `String` would round a large integer, or give it an exponent, which Redis rejects. */
+function digitsOf(number: number): string {
+  return String(Number.isInteger(number) && !Number.isSafeInteger(number) ? BigInt(number) : number);
 }

@@ -20,8 +20,8 @@ function written(send) {
 it.each([
   ['callScript', (client, args) => callScript(client, args, false)],
   ['callUncopied', (client, args) => callUncopied(client, 'evalsha', args)],
-])('%s writes the same bytes as ioredis', (_name, call) => {
-  fc.assert(
+])('%s writes the same bytes as ioredis', async (_name, call) => {
+  await fc.assert(
     fc.property(anyArguments, (args) => {
       const expected = written((client) => client.sendCommand(new Command('evalsha', [...args])));
       expect(written((client) => call(client, args))).toBe(expected);
