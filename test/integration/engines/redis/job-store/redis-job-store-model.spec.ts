@@ -392,8 +392,8 @@ describeUnless(whyLeftOut('redis-server'), 'the job store on Redis', () => {
   afterEach(() => Promise.all(cleanups.splice(0).map((cleanup) => cleanup())));
   afterAll(() => server.close());
 
-  // Seed 108 repeats internal jobs at one due time, which few seeds do.
-  it.each([...seedsToRun(8), 108])('behaves like JobMachine with seed %d', (seed) =>
+  // Few seeds claim a tenant's job in the script of a settlement, as 22 does, or repeat internal jobs at one due time, as 108 does.
+  it.each([...seedsToRun(8), 22, 108])('behaves like JobMachine with seed %d', (seed) =>
     compareRun(server, seed, cleanups),
   );
   it.each(seedsToRun(4))('repairs jobs like JobMachine with seed %d', (seed) =>
