@@ -31,7 +31,7 @@ spec:
           type: RuntimeDefault
       initContainers:
         - name: restore
-          image: &image trunkline-broker:0.11.0
+          image: &image trunkline-broker:0.12.0
           command: [trunkline, backup, restore, 's3://BUCKET/PREFIX', --data-dir, /var/lib/kafka/data]
           envFrom:
             - secretRef:

@@ -1,2 +1,2 @@
 /** A constant, so that it survives bundling. scripts/version.mjs copies it from the root package.json. */
-export const VERSION = '0.11.0';
+export const VERSION = '0.12.0';
