@@ -294,7 +294,8 @@ describe('the manifests', () => {
     await write(nodes[0]!, ['a', 'b']);
     const scrapes = await Promise.all(nodes.map(async (node) => (await node.get('/metrics')).text()));
     // Prometheus itself records `up`, and only a node with TLS has certificates.
-    const exported = new Set(['up', 'trunkline_certificate_expiring', ...scrapes.join('\n').match(/^\w+/gm)!]);
+    const ofCertificates = ['trunkline_certificate_expiring', 'trunkline_certificate_expiry_timestamp_seconds'];
+    const exported = new Set(['up', ...ofCertificates, ...scrapes.join('\n').match(/^\w+/gm)!]);
     const used = monitoringQueries().map(metricsIn);
     expect(used.filter((names) => names.length === 0)).toEqual([]);
     expect(used.flat().filter((name) => !exported.has(name))).toEqual([]);
