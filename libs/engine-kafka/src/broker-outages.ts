@@ -9,6 +9,8 @@ const PROBE_DELAY_MS = 1_000;
 interface Outage {
   reason: string;
   timer?: Timer;
+  /** Until the first probe, the metadata may still show partitions that the broker handed over before it stopped. */
+  isProbed: boolean;
 }
 
 /**
@@ -44,7 +46,8 @@ export class BrokerOutages {
     );
     const isLeader = ({ nodeId }: BrokerNode): boolean =>
       [...topics.values()].some(({ partitions }) => partitions.some(({ leader }) => leader === nodeId));
-    const needed = unreachable.length === brokers.size ? unreachable : unreachable.filter(isLeader);
+    const isConfirmed = ({ nodeId }: BrokerNode): boolean => this.#outages.get(nodeId)?.isProbed ?? true;
+    const needed = unreachable.length === brokers.size ? unreachable : unreachable.filter(isConfirmed).filter(isLeader);
     const problems = needed.map((broker) => {
       const reason = this.#outages.get(broker.nodeId)?.reason ?? 'it neither responds nor accepts connections';
       return `${nameOf(broker)} is unreachable: ${reason.replace(`${nameOf(broker)}: `, '')}`;
@@ -71,7 +74,7 @@ export class BrokerOutages {
       this.log.unreachable(nameOf(broker), reason);
     }
     const known = this.#outages.get(nodeId);
-    const outage = known ?? { reason };
+    const outage = known ?? { reason, isProbed: false };
     outage.reason = reason;
     this.#outages.set(nodeId, outage);
     if (known === undefined) this.#probeLater(nodeId, outage);
@@ -100,6 +103,7 @@ export class BrokerOutages {
   async #probe(nodeId: number, outage: Outage): Promise<void> {
     const cluster = this.cluster();
     if (!cluster.image.brokers.has(nodeId)) return this.#end(nodeId);
+    outage.isProbed = true;
     const connectionName = `probe-${nodeId}`;
     await cluster.features(nodeId, { connectionName }).catch(() => {}); // The observer receives the outcome.
     cluster.closeConnections(connectionName);

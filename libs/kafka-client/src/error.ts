@@ -82,7 +82,8 @@ export class KafkaError extends Error {
 
   /** @internal Whether health reports the error, if attempts have failed without interruption for `failingForMs`. */
   isFailureAfter(failingForMs: number): boolean {
-    return !this.isLeaderChange || failingForMs >= LEADER_CHANGE_MS;
+    // A client with stale metadata also meets a stopped broker. The engine reports a broker that it needs and cannot reach.
+    return !(this.isLeaderChange || this.is('DISCONNECTED', 'UNREACHABLE')) || failingForMs >= LEADER_CHANGE_MS;
   }
 
   /** Creates the error for a code from a broker, with the broker's own message if it sent one. Undefined for 0. */

@@ -12,7 +12,7 @@ let cluster: EmbeddedCluster;
 let bus: Bus;
 afterAll(() => bus?.close().finally(() => cluster.close()), WAIT_MS);
 
-it('is never down for a redirection, and warns of no lease, while three brokers restart gracefully in turn', async () => {
+it('stays up, and warns of no lease, while three brokers restart gracefully in turn', async () => {
   cluster = await EmbeddedCluster.start({ nodes: 3, memory: true });
   const logger = new RecordingLogger();
   bus = new Bus({ service: 'shop', engine: cluster.kafka(), clock: nodeClock, random: nodeRandom, logger });
@@ -39,7 +39,5 @@ it('is never down for a redirection, and warns of no lease, while three brokers 
     clearInterval(check);
   }
   const warnings = logger.messages('warn').filter((message) => message.includes('leases'));
-  // A client that has yet to learn of the new leaders cannot tell a stopped broker from a crashed one.
-  const others = [...reasons].filter((reason = '') => !/UNREACHABLE|DISCONNECTED/.test(reason));
-  expect({ reasons: others, warnings }).toEqual({ reasons: [], warnings: [] });
+  expect({ reasons: [...reasons], warnings }).toEqual({ reasons: [], warnings: [] });
 }, 240_000);
