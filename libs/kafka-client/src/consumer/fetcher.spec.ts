@@ -125,6 +125,18 @@ describe('Fetcher', () => {
     expect(fixture.fetcher.failure?.code).toBe('NOT_LEADER_OR_FOLLOWER');
   });
 
+  it('counts closed connections as a failure only once they have lasted 10 s, however old the fetcher is', async () => {
+    fixture = new FetcherHarness();
+    await fixture.run(60_000);
+    fixture.harness.broker(1).on(Fetch, () => 'hang up');
+    await fixture.cluster.refresh(['t']);
+    fixture.fetcher.add('t', 0, 0);
+    await fixture.run(9_000);
+    expect(fixture.fetcher).toMatchObject({ lastError: { code: 'DISCONNECTED' }, failure: undefined });
+    await fixture.run(1_500);
+    expect(fixture.fetcher.failure?.code).toBe('DISCONNECTED');
+  });
+
   it("counts another error as a failure immediately, also behind another partition's change of leader", async () => {
     fixture = new FetcherHarness();
     const codes = ['FENCED_LEADER_EPOCH', 'KAFKA_STORAGE_ERROR'] as const;

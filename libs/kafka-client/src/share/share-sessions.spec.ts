@@ -52,6 +52,13 @@ describe('share sessions', () => {
     expect(dueAt(5_500)).toEqual([2]);
   });
 
+  it('count missing responses as a failure 10 s after the first one, however old the last response is', () => {
+    const { sessions } = new Script().assign('0@1').want().send();
+    for (const nowMs of [60_000, 65_000]) sessions.failed(1, new KafkaError('DISCONNECTED', 'closed'), nowMs);
+    expect(sessions.failure(69_999)).toBeUndefined();
+    expect(sessions.failure(70_000)?.code).toBe('DISCONNECTED');
+  });
+
   it('do not make a flush wait for a fetch without acknowledgements', () => {
     const { sessions } = new Script().assign('0@1').want().send();
     expect(sessions.isSettled(sessions.flush())).toBe(true);

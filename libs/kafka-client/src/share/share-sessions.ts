@@ -263,6 +263,7 @@ export class ShareSessions {
   failed(nodeId: number, error: KafkaError, nowMs: number): void {
     const session = this.#sessions.get(nodeId);
     if (session === undefined) return;
+    if (session.lastError === undefined) session.failingSinceMs = nowMs;
     for (const partition of session.wanted) this.events.invalidateLeader(partition);
     this.#restart(session, error, nowMs);
   }

@@ -251,6 +251,7 @@ export class FetchMachine {
     node.notBeforeMs = nowMs + this.dependencies.delayMs(node.failures);
     for (const state of request.states) {
       if (state.fetch !== request) continue;
+      if (state.lastError === undefined) state.failingSinceMs = nowMs;
       if (error.retriable) state.lastError = error;
       else this.#validator.rejected(state, error, nowMs);
     }

@@ -35,7 +35,7 @@ export class PartitionState {
   /** Leader changes since the last successful response. */
   leaderHops = 0;
   lastError: KafkaError | undefined;
-  /** When the partition last went from no error to a backoff. */
+  /** While there is a `lastError`: when the uninterrupted errors began. */
   failingSinceMs = 0;
   /** The code of the error that was last reported without stopping the partition. */
   reportedCode: KafkaError['code'] | undefined;
