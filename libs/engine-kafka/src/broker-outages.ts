@@ -1,6 +1,6 @@
 import type { OutageLog } from '@trunkline/bus/engine';
 import type { BrokerNode, ClientObserver, Cluster, KafkaError } from '@trunkline/kafka-client';
-import { type Timer, joinConditions } from '@trunkline/kernel';
+import { LEADER_CHANGE_MS, type Timer, joinConditions } from '@trunkline/kernel';
 import { asTrunklineError } from './errors.js';
 
 /** The delay after a probe has failed. Within a probe, the client retries with its own backoff. */
@@ -9,8 +9,11 @@ const PROBE_DELAY_MS = 1_000;
 interface Outage {
   reason: string;
   timer?: Timer;
-  /** Until the first probe, the metadata may still show partitions that the broker handed over before it stopped. */
-  isProbed: boolean;
+  /**
+   * False until the first probe, because the metadata may still show partitions that the broker handed over before it
+   * stopped. The outages of a flapping broker may all end before their first probe, so a repeated one starts as true.
+   */
+  isConfirmed: boolean;
 }
 
 /**
@@ -25,6 +28,8 @@ export class BrokerOutages {
    * come back at another address.
    */
   readonly #loggedNames = new Map<number, string>();
+  /** By node ID, when a connection last ended an outage. */
+  readonly #recoveredMs = new Map<number, number>();
   #isClosed = false;
 
   readonly observer: ClientObserver = {
@@ -46,7 +51,8 @@ export class BrokerOutages {
     );
     const isLeader = ({ nodeId }: BrokerNode): boolean =>
       [...topics.values()].some(({ partitions }) => partitions.some(({ leader }) => leader === nodeId));
-    const isConfirmed = ({ nodeId }: BrokerNode): boolean => this.#outages.get(nodeId)?.isProbed ?? true;
+    const isConfirmed = ({ nodeId }: BrokerNode): boolean =>
+      this.#outages.get(nodeId)?.isConfirmed === true || cluster.isUnreachable?.(nodeId) === true;
     const needed = unreachable.length === brokers.size ? unreachable : unreachable.filter(isConfirmed).filter(isLeader);
     const problems = needed.map((broker) => {
       const reason = this.#outages.get(broker.nodeId)?.reason ?? 'it neither responds nor accepts connections';
@@ -74,13 +80,15 @@ export class BrokerOutages {
       this.log.unreachable(nameOf(broker), reason);
     }
     const known = this.#outages.get(nodeId);
-    const outage = known ?? { reason, isProbed: false };
+    const isFlapping = this.#nowMs() - (this.#recoveredMs.get(nodeId) ?? -Infinity) < LEADER_CHANGE_MS;
+    const outage = known ?? { reason, isConfirmed: isFlapping };
     outage.reason = reason;
     this.#outages.set(nodeId, outage);
     if (known === undefined) this.#probeLater(nodeId, outage);
   }
 
   #onConnected(nodeId: number): void {
+    if (this.#outages.has(nodeId)) this.#recoveredMs.set(nodeId, this.#nowMs());
     this.#end(nodeId);
     const name = this.#loggedNames.get(nodeId);
     this.#loggedNames.delete(nodeId);
@@ -90,6 +98,10 @@ export class BrokerOutages {
   #end(nodeId: number): void {
     this.#outages.get(nodeId)?.timer?.cancel();
     this.#outages.delete(nodeId);
+  }
+
+  #nowMs(): number {
+    return this.cluster().ports.clock.monotonicMs();
   }
 
   #probeLater(nodeId: number, outage: Outage): void {
@@ -103,7 +115,7 @@ export class BrokerOutages {
   async #probe(nodeId: number, outage: Outage): Promise<void> {
     const cluster = this.cluster();
     if (!cluster.image.brokers.has(nodeId)) return this.#end(nodeId);
-    outage.isProbed = true;
+    outage.isConfirmed = true;
     const connectionName = `probe-${nodeId}`;
     await cluster.features(nodeId, { connectionName }).catch(() => {}); // The observer receives the outcome.
     cluster.closeConnections(connectionName);
