@@ -71,7 +71,9 @@ describeUnless(whyUnavailable(), 'the log-based queues of the last release', () 
     await expect(fixture.migrate('tracked')).rejects.toThrow('it has workers');
     expect(await Promise.all(channels.map((name) => before.run('stage', name)))).toEqual(['log', 'log', 'log']);
     // A tick may be waiting at the moment when its worker stops.
-    await fixture.waitForRecord('tick', { atMs: fixture.records('tick').at(-1).atMs + 1_000 });
+    // The next one need not be a second later, because a schedule skips the times that it misses on a busy machine.
+    const ticks = fixture.records('tick').length;
+    await fixture.deployment.waitFor('the next tick', () => fixture.records('tick').length > ticks);
     await before.stop();
 
     expect(await fixture.migrate(...channels, 'plain')).toEqual(['migrated', 'migrated', 'migrated', 'unchanged']);
