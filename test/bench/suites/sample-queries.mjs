@@ -16,6 +16,10 @@ const queriesOver = (rows) => ({
   grouping: `SELECT count(*), max(sold) FROM (SELECT sum(quantity) AS sold FROM orders GROUP BY customer_id, country, amount)`,
 });
 
+/** The sample returns a short `DECIMAL` as a number, and DuckDB as a string with trailing zeros. */
+const withNumbers = (rows) =>
+  rows.map((row) => row.map((value) => (/^\d+(\.\d+)?$/.test(value) ? Number(value) : value)));
+
 /** The time of a job in a new service, from the request to its last row. */
 async function runInSample(file, sql) {
   let result;
@@ -51,7 +55,7 @@ export async function largeQueriesSuite(report, runs, options) {
       for (let run = 0; run < runs; run++) {
         sample.push(await runInSample(file, sql));
         alone.push(await runRole('duckdb-query.mjs', { file, sql, settings }));
-        assert.deepEqual(sample[run].rows, alone[run].rows);
+        assert.deepEqual(withNumbers(sample[run].rows), withNumbers(alone[run].rows));
       }
       const of = (results, field) => median(results.map((result) => result[field]));
       const name = `${kind} over ${rows.toLocaleString('en')} rows`;
