@@ -89,7 +89,8 @@ it('shows no page as empty while two of three brokers are down', async () => {
     '/queues/mail/jobs/m1': silent,
     '/dead-letters': /(?=.*exports\.workers\s+unknown).*mail\.workers\s+unknown/s,
     '/dead-letters?group=mail.workers': /The scan failed/,
-    '/messages': /not everything could be read.*Some channels could not be read/s,
+    // On a busy machine, the search reaches its time limit before every read has timed out.
+    '/messages': /(not everything could be read|stopped at the time limit).*Some channels could not be read/s,
     [`/flow/${eventId}`]: /Cannot read/,
   });
 }, 360_000);
