@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { type Message, combined, queue, text, topic, topicPattern } from '@trunkline/bus';
 import { Subscribe, Work } from '@trunkline/nest';
 import { startTcpRelay } from '../engines/outages/tcp-relay.js';
@@ -127,6 +128,31 @@ export const OUTAGES: readonly Situation[] = [
         await relay.restore();
       };
       return { cause: 'waits for a handler with its key', begin, end: open };
+    },
+  },
+  {
+    name: 'a send waits for a Redis that lacks replicas',
+    on: ['redis'],
+    ownServer: {},
+    roles: ['only sends'],
+    async arrange(scene) {
+      const need = (replicas: string) => scene.server.cli('config', 'set', 'min-replicas-to-write', replicas);
+      await scene.start([]);
+      await scene.sender.publish(Orders, 'first');
+      const begin = () => (need('1'), void scene.sender.publish(Orders, 'second').catch(ignore));
+      return { cause: /a send to \S+orders has waited \d+ s/, begin, end: () => need('0') };
+    },
+  },
+  {
+    name: 'the broker closes the connection at each attempt of a send',
+    on: ['broker'],
+    ownServer: { 'socket.request.max.bytes': '20000' },
+    roles: ['only sends'],
+    async arrange(scene) {
+      await scene.start([]);
+      await scene.sender.enqueue(Scans, 'first');
+      const begin = () => void scene.sender.enqueue(Scans, randomBytes(50_000).toString('hex')).catch(ignore);
+      return { cause: /a send to \S+scans has waited \d+ s/, begin, end: ignore };
     },
   },
   {

@@ -42,18 +42,21 @@ export class BusStatus {
 
   /** The bus is `up` when it is running, has no problem, and each of its readers is consuming or deliberately paused. */
   health(): BusHealth {
-    const { engine, fullChannels, inbox: replies, streamSlots, prepared } = this.components;
+    const { engine, batcher, fullChannels, inbox: replies, streamSlots, prepared } = this.components;
     const { consumers, requests, streams, checks } = this.sources;
     const { state } = this.lifecycle;
     const isRunning = state === 'running';
     const lanes = Array.from(consumers.values(), (consumer) => consumer.health());
     const inbox = replies.isOpened ? { ...replies.status(), partition: replies.partition } : undefined;
     const whyFull = isRunning ? (fullChannels.problem ?? engine.capabilities.whyFull?.()) : undefined;
+    const whyUnreachable = isRunning ? engine.capabilities.whyUnreachable?.() : undefined;
+    // A full or unreachable server already explains a stalled send.
+    const whyStalled = isRunning && (whyFull ?? whyUnreachable) === undefined ? batcher.whyStalled : undefined;
     const problem = joinConditions(
       whyFull,
       this.#internalProblems(),
       [...prepared.stalled.values()],
-      isRunning ? [engine.capabilities.whyUnreachable?.(), ...codecProblems(this.contracts)] : undefined,
+      isRunning ? [whyUnreachable, whyStalled, ...codecProblems(this.contracts)] : undefined,
     );
     const isUp = isRunning && problem === undefined && ![...lanes, inbox].some(isInactive);
     // Until the start has finished, the other problems only repeat its reason.

@@ -5,6 +5,7 @@ import { CallRoutes } from '../calls/routed/call-routes.js';
 import { ReplayMarks } from '../pipeline/consume/replay-marks.js';
 import type { BusOptions } from '../core/options/bus-options.js';
 import { BUS_OPTIONS } from '../core/options/known-bus-options.js';
+import { checkObjectOptions } from '../core/options/input-types.js';
 import { checkOptionNames } from '../core/options/option-names.js';
 import { Channels } from '../core/channels.js';
 import { keepsJobPayloads } from '../core/messages/claims.js';
@@ -147,12 +148,13 @@ function sendComponents(
 /** Wires a bus together. Only `Bus` sees the whole result; every other class declares the members that it uses. */
 export function createComponents(options: BusOptions): Components {
   checkOptionNames('Bus', options, BUS_OPTIONS);
+  checkObjectOptions('Bus', options, ['claims', 'clock', 'random']);
   const base = withStartUp(createContext(options), options);
   const context = { ...base, ...shutdownComponents(base), losses: new LossMonitor(base) };
   const { engine, clock, limits } = context;
   const channels = new Channels(engine);
   const fullChannels = new FullChannels(clock);
-  const batcher = new SendBatcher(engine, limits, fullChannels.record.bind(fullChannels));
+  const batcher = new SendBatcher(engine, limits, fullChannels.record.bind(fullChannels), () => clock.monotonicMs());
   const steps = sendComponents(context, options);
   const builder = new MessageBuilder({ ...context, ...steps });
   const delays: Delays = new Delays({ ...context, channels, batcher, toJobStore: (...job) => leftovers.copy(...job) });

@@ -16,6 +16,15 @@ export function wrongType(subject: string, expected: string, value: unknown): Tr
   return new TrunklineError('MISUSE', `${subject} must be ${expected}, got ${typeName(value)}`);
 }
 
+/** Throws `MISUSE` if one of these options is neither an object nor undefined, as after `isEnabled && { … }`. */
+export function checkObjectOptions(subject: string, options: object, names: readonly string[]): void {
+  for (const name of names) {
+    const value = (options as Readonly<Record<string, unknown>>)[name];
+    if (value !== undefined && (typeof value !== 'object' || value === null))
+      throw wrongType(`${subject}: ${name}`, 'an object or undefined', value);
+  }
+}
+
 /** Throws `MISUSE` for anything but an object. A contract is undefined while its file is still being imported. */
 export function checkContract(contract: unknown, subject = 'the contract'): void {
   if (typeof contract === 'object' && contract !== null) return;

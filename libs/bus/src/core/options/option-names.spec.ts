@@ -51,6 +51,23 @@ it('rejects a delay or a key that is passed in place of the options', async () =
   expect(await bus.backlog(Mail)).toMatchObject({ jobs: 0 });
 });
 
+it.each([null, false])('rejects %s in place of an option that is an object', async (value) => {
+  const rejection = (name) => `${name} must be an object or undefined, got ${value === null ? 'null' : 'boolean'}`;
+  for (const name of ['rate', 'batch', 'idempotent']) {
+    expect(() => bus.work(Mail, ignore, { [name]: value })).toThrow(`[MISUSE] work mail: ${rejection(name)}`);
+    expect(() => bus.subscribe(Orders, ignore, { [name]: value })).toThrow(rejection(name));
+  }
+  for (const name of ['claims', 'clock', 'random'])
+    expect(() => new Bus({ service: 'shop', engine: new MemoryEngine(), [name]: value })).toThrow(rejection(name));
+});
+
+it.each([null, false, new Error('failed')])('rejects %s as the cause of a send, and stores nothing', async (cause) => {
+  await expect(bus.enqueue(Mail, 'job', { cause } as never)).rejects.toThrow(
+    '[MISUSE] enqueue mail: cause must be a received message or undefined',
+  );
+  expect(await bus.backlog(Mail)).toMatchObject({ jobs: 0 });
+});
+
 it('accepts known options, and unknown ones that are undefined', async () => {
   const shared = { delay: undefined };
   await bus.enqueue(Mail, 'job', { ...shared, retry: { attempts: 1 }, newFlow: true });

@@ -9,6 +9,7 @@ import type {
   StreamOptions,
   TrackedEnqueueOptions,
 } from '../../core/options/send-options.js';
+import { wrongType } from '../../core/options/input-types.js';
 
 const SEND: Names<SendOptions> = { key: true, headers: true, cause: true, newFlow: true };
 const PUBLISH: Names<PublishOptions> = { ...SEND, outbox: true };
@@ -53,6 +54,9 @@ const NAMES = {
   upload: REQUEST,
 };
 
-export function checkSendOptions(kind: SendKind, channel: string, options: object): void {
+export function checkSendOptions(kind: SendKind, channel: string, options: SendOptions): void {
   checkOptionNames(`${kind} ${channel}`, options, NAMES[kind], kind === 'enqueue' ? JOB_ADVICE : undefined);
+  const { cause } = options;
+  if (cause !== undefined && cause?.headers === undefined)
+    throw wrongType(`${kind} ${channel}: cause`, 'a received message or undefined', cause);
 }

@@ -30,6 +30,25 @@ async function nextTick(): Promise<void> {
 }
 
 describe('a send batcher', () => {
+  it('names a send that has waited 15 s, but no reply and no stored send of its batch', async () => {
+    let nowMs = 1_000;
+    let call!: PublishCall;
+    const publish = (messages, onStored) => (call = new PublishCall(messages.length, onStored)).settled;
+    const batcher = new SendBatcher({ publish }, DEFAULT_BUS_LIMITS, undefined, () => nowMs);
+    void batcher.send(message('replies'), 'frame');
+    const [stored, stuck] = [batcher.send(message('stored')), batcher.send(message('stuck'))];
+    await nextTick();
+    call.done(1);
+    await stored;
+    nowMs += 14_999;
+    expect(batcher.whyStalled).toBeUndefined();
+    nowMs += 1;
+    expect(batcher.whyStalled).toBe('a send to stuck has waited 15 s for the server to store it');
+    call.done(2);
+    await stuck;
+    expect(batcher.whyStalled).toBeUndefined();
+  });
+
   it('settles a send that the engine reports as stored, while another of its batch is pending', async () => {
     const call = { done: (_index: number, _error?: TrunklineError): void => {} };
     const publish = (messages: readonly OutgoingMessage[], onStored?: (index: number) => void): Promise<void> => {

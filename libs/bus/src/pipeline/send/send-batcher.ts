@@ -8,6 +8,8 @@ import { serverFullError } from '../../core/errors/server-full.js';
 
 /** A process that is not ready receives no traffic, so it may never send again. Its rejections must therefore expire. */
 const REJECTION_EXPIRY_MS = 30_000;
+/** A send that has waited this long is stalled. That is longer than a failover, and half of the default delivery timeout. */
+const SEND_STALL_MS = 15_000;
 
 /**
  * The limit for the replies and stream frames of a bus whose `maxPendingSendBytes` is lower. With default settings, a
@@ -53,7 +55,8 @@ class QueuedSend {
 export class SendBatcher {
   readonly #waiting: QueuedSend[] = [];
   readonly #waitingRepairs: QueuedSend[] = [];
-  readonly #inFlight = new Set<readonly QueuedSend[]>();
+  /** The batches that the engine has, oldest first, each with the time at which it got them. */
+  readonly #inFlight = new Map<readonly QueuedSend[], number>();
   /** The limits apply to each server of a combined engine, so that an outage of one leaves capacity for the other. */
   readonly #pending: Record<EngineRole, Pending> = { topics: { count: 0, bytes: 0 }, rest: { count: 0, bytes: 0 } };
   readonly #frames: Pending = { count: 0, bytes: 0 };
@@ -63,16 +66,19 @@ export class SendBatcher {
   readonly #combination: EngineCombination | undefined;
   readonly #limits: BatcherLimits;
   readonly #onSettled: SendListener | undefined;
+  readonly #nowMs: () => number;
 
   constructor(
     engine: Pick<BusEngine, 'publish'> & Partial<Pick<BusEngine, 'capabilities'>>,
     limits: BatcherLimits,
     onSettled?: SendListener,
+    nowMs: () => number = () => 0,
   ) {
     this.#engine = engine;
     this.#combination = engine.capabilities?.combination;
     this.#limits = limits;
     this.#onSettled = onSettled;
+    this.#nowMs = nowMs;
   }
 
   /** The number of messages that the engine has not yet acknowledged. */
@@ -83,6 +89,18 @@ export class SendBatcher {
   /** Whether a stream or upload must wait for the acknowledgement of its frames before it sends another. */
   get hasFrameBacklog(): boolean {
     return this.#frames.bytes > FRAME_BYTES_PACED;
+  }
+
+  /** For health: names the oldest stalled send. Replies and frames are left out, because their receiver may be gone. */
+  get whyStalled(): string | undefined {
+    for (const [batch, sentMs] of this.#inFlight) {
+      const waitedMs = this.#nowMs() - sentMs;
+      if (waitedMs < SEND_STALL_MS) break;
+      const send = batch.find(({ isSettled, pending }) => !isSettled && pending !== this.#frames);
+      if (send !== undefined)
+        return `a send to ${send.message.channel} has waited ${Math.floor(waitedMs / 1_000)} s for the server to store it`;
+    }
+    return undefined;
   }
 
   /** The pending sends of the server that has this role. */
@@ -122,12 +140,12 @@ export class SendBatcher {
 
   /** @internal Identifies the batch that has been in flight for the longest time. */
   get oldestBatch(): object | undefined {
-    return this.#inFlight.values().next().value;
+    return this.#inFlight.keys().next().value;
   }
 
   /** @internal Rejects the sends in flight, which the engine may still store. Returns their channels. */
   failAll(error: TrunklineError): readonly string[] {
-    const sends = [...this.#inFlight].flat().filter(({ isSettled }) => !isSettled);
+    const sends = [...this.#inFlight.keys()].flat().filter(({ isSettled }) => !isSettled);
     this.#inFlight.clear();
     this.#settle(sends, () => error);
     return [...new Set(sends.map(({ message }) => message.channel))];
@@ -160,7 +178,7 @@ export class SendBatcher {
       // A callback must not run inside the engine.
       if (stored.push(batch[index]!) === 1) soon(() => this.#settle(stored.splice(0)));
     };
-    this.#inFlight.add(batch);
+    this.#inFlight.set(batch, this.#nowMs());
     try {
       await this.#engine.publish(
         batch.map(({ message }) => message),

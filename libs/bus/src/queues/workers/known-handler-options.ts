@@ -8,6 +8,7 @@ import type {
   SubscribeOptions,
   WorkOptions,
 } from '../../core/options/handler-options.js';
+import { checkObjectOptions } from '../../core/options/input-types.js';
 import type { NamedRate } from '../../core/options/named-limit.js';
 import { type Names, type OptionAdvice, checkOptionNames } from '../../core/options/option-names.js';
 import { RETRY_OPTIONS } from '../../core/options/retry.js';
@@ -81,4 +82,5 @@ const ADVICE: Partial<Record<keyof typeof NAMES, OptionAdvice>> = {
 
 export function checkHandlerOptions(method: keyof typeof NAMES, name: string, options: object): void {
   checkOptionNames(`${method} ${name}`, options, NAMES[method], ADVICE[method]);
+  checkObjectOptions(`${method} ${name}`, options, ['rate', 'batch', 'idempotent']);
 }
