@@ -154,7 +154,7 @@ export function createComponents(options: BusOptions): Components {
   const { engine, clock, limits } = context;
   const channels = new Channels(engine);
   const fullChannels = new FullChannels(clock);
-  const batcher = new SendBatcher(engine, limits, fullChannels.record.bind(fullChannels), () => clock.monotonicMs());
+  const batcher = new SendBatcher(engine, limits, fullChannels.record.bind(fullChannels), clock);
   const steps = sendComponents(context, options);
   const builder = new MessageBuilder({ ...context, ...steps });
   const delays: Delays = new Delays({ ...context, channels, batcher, toJobStore: (...job) => leftovers.copy(...job) });

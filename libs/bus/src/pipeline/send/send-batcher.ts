@@ -5,11 +5,12 @@ import { TrunklineError, dropStackFrames, tooLarge } from '../../core/errors/err
 import type { BusLimits } from '../../core/options/limits.js';
 import { IdleWaiter } from '../../core/waiting.js';
 import { serverFullError } from '../../core/errors/server-full.js';
+import { Stopwatch } from './stopwatch.js';
 
 /** A process that is not ready receives no traffic, so it may never send again. Its rejections must therefore expire. */
 const REJECTION_EXPIRY_MS = 30_000;
 /** A send that has waited this long is stalled. That is longer than a failover, and half of the default delivery timeout. */
-const SEND_STALL_MS = 15_000;
+const SEND_STALL_SECONDS = 15;
 
 /**
  * The limit for the replies and stream frames of a bus whose `maxPendingSendBytes` is lower. With default settings, a
@@ -55,7 +56,7 @@ class QueuedSend {
 export class SendBatcher {
   readonly #waiting: QueuedSend[] = [];
   readonly #waitingRepairs: QueuedSend[] = [];
-  /** The batches that the engine has, oldest first, each with the time at which it got them. */
+  /** The batches that the engine has, oldest first, each with the stopwatch's time at which it got them. */
   readonly #inFlight = new Map<readonly QueuedSend[], number>();
   /** The limits apply to each server of a combined engine, so that an outage of one leaves capacity for the other. */
   readonly #pending: Record<EngineRole, Pending> = { topics: { count: 0, bytes: 0 }, rest: { count: 0, bytes: 0 } };
@@ -66,19 +67,20 @@ export class SendBatcher {
   readonly #combination: EngineCombination | undefined;
   readonly #limits: BatcherLimits;
   readonly #onSettled: SendListener | undefined;
-  readonly #nowMs: () => number;
+  /** Runs while a batch is in flight. Absent without a clock, and no send then counts as stalled. */
+  readonly #stopwatch: Stopwatch | undefined;
 
   constructor(
     engine: Pick<BusEngine, 'publish'> & Partial<Pick<BusEngine, 'capabilities'>>,
     limits: BatcherLimits,
     onSettled?: SendListener,
-    nowMs: () => number = () => 0,
+    clock?: Clock,
   ) {
     this.#engine = engine;
     this.#combination = engine.capabilities?.combination;
     this.#limits = limits;
     this.#onSettled = onSettled;
-    this.#nowMs = nowMs;
+    this.#stopwatch = clock && new Stopwatch(clock);
   }
 
   /** The number of messages that the engine has not yet acknowledged. */
@@ -93,12 +95,12 @@ export class SendBatcher {
 
   /** For health: names the oldest stalled send. Replies and frames are left out, because their receiver may be gone. */
   get whyStalled(): string | undefined {
-    for (const [batch, sentMs] of this.#inFlight) {
-      const waitedMs = this.#nowMs() - sentMs;
-      if (waitedMs < SEND_STALL_MS) break;
+    for (const [batch, sentSeconds] of this.#inFlight) {
+      const waitedSeconds = (this.#stopwatch?.seconds ?? 0) - sentSeconds;
+      if (waitedSeconds < SEND_STALL_SECONDS) break;
       const send = batch.find(({ isSettled, pending }) => !isSettled && pending !== this.#frames);
       if (send !== undefined)
-        return `a send to ${send.message.channel} has waited ${Math.floor(waitedMs / 1_000)} s for the server to store it`;
+        return `a send to ${send.message.channel} has waited ${waitedSeconds} s for the server to store it`;
     }
     return undefined;
   }
@@ -147,6 +149,7 @@ export class SendBatcher {
   failAll(error: TrunklineError): readonly string[] {
     const sends = [...this.#inFlight.keys()].flat().filter(({ isSettled }) => !isSettled);
     this.#inFlight.clear();
+    this.#stopwatch?.stop();
     this.#settle(sends, () => error);
     return [...new Set(sends.map(({ message }) => message.channel))];
   }
@@ -178,7 +181,7 @@ export class SendBatcher {
       // A callback must not run inside the engine.
       if (stored.push(batch[index]!) === 1) soon(() => this.#settle(stored.splice(0)));
     };
-    this.#inFlight.set(batch, this.#nowMs());
+    this.#inFlight.set(batch, this.#stopwatch?.start() ?? 0);
     try {
       await this.#engine.publish(
         batch.map(({ message }) => message),
@@ -189,6 +192,7 @@ export class SendBatcher {
       return this.#settle(batch, (index) => (reason instanceof PublishFailed ? reason.failed.get(index) : batchError));
     } finally {
       this.#inFlight.delete(batch);
+      if (this.#inFlight.size === 0) this.#stopwatch?.stop();
     }
     this.#settle(batch);
   }
