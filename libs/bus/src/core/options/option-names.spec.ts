@@ -61,12 +61,15 @@ it.each([null, false])('rejects %s in place of an option that is an object', asy
     expect(() => new Bus({ service: 'shop', engine: new MemoryEngine(), [name]: value })).toThrow(rejection(name));
 });
 
-it.each([null, false, new Error('failed')])('rejects %s as the cause of a send, and stores nothing', async (cause) => {
-  await expect(bus.enqueue(Mail, 'job', { cause } as never)).rejects.toThrow(
-    '[MISUSE] enqueue mail: cause must be a received message or undefined',
-  );
-  expect(await bus.backlog(Mail)).toMatchObject({ jobs: 0 });
-});
+it.each([null, false, new Error('failed'), { headers: {} }])(
+  'rejects %s as the cause of a send, and stores nothing',
+  async (cause) => {
+    await expect(bus.enqueue(Mail, 'job', { cause } as never)).rejects.toThrow(
+      '[MISUSE] enqueue mail: cause must be a received message or undefined',
+    );
+    expect(await bus.backlog(Mail)).toMatchObject({ jobs: 0 });
+  },
+);
 
 it('accepts known options, and unknown ones that are undefined', async () => {
   const shared = { delay: undefined };

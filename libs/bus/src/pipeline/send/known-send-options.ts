@@ -57,6 +57,6 @@ const NAMES = {
 export function checkSendOptions(kind: SendKind, channel: string, options: SendOptions): void {
   checkOptionNames(`${kind} ${channel}`, options, NAMES[kind], kind === 'enqueue' ? JOB_ADVICE : undefined);
   const { cause } = options;
-  if (cause !== undefined && cause?.headers === undefined)
+  if (cause !== undefined && typeof cause?.headers?.get !== 'function')
     throw wrongType(`${kind} ${channel}: cause`, 'a received message or undefined', cause);
 }
