@@ -130,29 +130,31 @@ export const OUTAGES: readonly Situation[] = [
       return { cause: 'waits for a handler with its key', begin, end: open };
     },
   },
-  {
-    name: 'a send waits for a Redis that lacks replicas',
+  ...['its first send', 'a later send'].map((which): Situation => ({
+    name: `Redis lacks the replicas for ${which}`,
     on: ['redis'],
     ownServer: {},
     roles: ['only sends'],
     async arrange(scene) {
       const need = (replicas: string) => scene.server.cli('config', 'set', 'min-replicas-to-write', replicas);
+      const send = () => scene.sender.publish(Orders, 'order');
       await scene.start([]);
-      await scene.sender.publish(Orders, 'first');
-      const begin = () => (need('1'), void scene.sender.publish(Orders, 'second').catch(ignore));
-      return { cause: /a send to \S+orders has waited \d+ s/, begin, end: () => need('0') };
+      if (which === 'a later send') await send();
+      const begin = () => (need('1'), void send().catch(ignore));
+      return { cause: /cannot send to \S+orders: .*NOREPLICAS/, begin, end: () => (need('0'), send()) };
     },
-  },
+  })),
   {
     name: 'the broker closes the connection at each attempt of a send',
     on: ['broker'],
     ownServer: { 'socket.request.max.bytes': '20000' },
     roles: ['only sends'],
     async arrange(scene) {
+      const send = (scan: string) => scene.sender.enqueue(Scans, scan);
       await scene.start([]);
-      await scene.sender.enqueue(Scans, 'first');
-      const begin = () => void scene.sender.enqueue(Scans, randomBytes(50_000).toString('hex')).catch(ignore);
-      return { cause: /a send to \S+scans has waited \d+ s/, begin, end: ignore };
+      await send('first');
+      const begin = () => void send(randomBytes(50_000).toString('hex')).catch(ignore);
+      return { cause: /cannot send to \S+scans: .*closed the connection/, begin, end: () => send('small') };
     },
   },
   {

@@ -42,21 +42,20 @@ export class BusStatus {
 
   /** The bus is `up` when it is running, has no problem, and each of its readers is consuming or deliberately paused. */
   health(): BusHealth {
-    const { engine, batcher, fullChannels, inbox: replies, streamSlots, prepared } = this.components;
+    const { engine, rejectedSends, inbox: replies, streamSlots, prepared } = this.components;
     const { consumers, requests, streams, checks } = this.sources;
     const { state } = this.lifecycle;
     const isRunning = state === 'running';
     const lanes = Array.from(consumers.values(), (consumer) => consumer.health());
     const inbox = replies.isOpened ? { ...replies.status(), partition: replies.partition } : undefined;
-    const whyFull = isRunning ? (fullChannels.problem ?? engine.capabilities.whyFull?.()) : undefined;
-    const whyUnreachable = isRunning ? engine.capabilities.whyUnreachable?.() : undefined;
-    // A full or unreachable server already explains a stalled send.
-    const whyStalled = isRunning && (whyFull ?? whyUnreachable) === undefined ? batcher.whyStalled : undefined;
+    const whyFull = isRunning ? (rejectedSends.whyFull ?? engine.capabilities.whyFull?.()) : undefined;
+    const whyUnavailable = (): string | undefined =>
+      engine.capabilities.whyUnreachable?.() ?? rejectedSends.whyUnavailable;
     const problem = joinConditions(
       whyFull,
       this.#internalProblems(),
       [...prepared.stalled.values()],
-      isRunning ? [whyUnreachable, whyStalled, ...codecProblems(this.contracts)] : undefined,
+      isRunning ? [whyUnavailable(), ...codecProblems(this.contracts)] : undefined,
     );
     const isUp = isRunning && problem === undefined && ![...lanes, inbox].some(isInactive);
     // Until the start has finished, the other problems only repeat its reason.

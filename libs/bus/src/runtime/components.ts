@@ -24,7 +24,8 @@ import { OwnGroups } from '../pipeline/send/own-groups.js';
 import { PayloadEncoder } from '../pipeline/send/payload-encoder.js';
 import { PreparedMessages, sendOrThrow } from '../pipeline/send/prepared.js';
 import { propagatedHeaders } from '../pipeline/send/propagated-headers.js';
-import { FullChannels, SendBatcher } from '../pipeline/send/send-batcher.js';
+import { RejectedSends } from '../pipeline/send/rejected-sends.js';
+import { SendBatcher } from '../pipeline/send/send-batcher.js';
 import { type SendOrder, createClaimOrder } from '../pipeline/send/send-order.js';
 import { SendPipeline } from '../pipeline/send/send-pipeline.js';
 import { SendValidator } from '../pipeline/send/send-validator.js';
@@ -62,7 +63,7 @@ export interface Components extends BusContext {
   /** The waits of sends for a codec, the claim store or a queue's store. */
   readonly sendSteps: PendingOperations;
   readonly batcher: SendBatcher;
-  readonly fullChannels: FullChannels;
+  readonly rejectedSends: RejectedSends;
   readonly codecs: CodecPreparer;
   readonly encoder: PayloadEncoder;
   readonly claimOrder: SendOrder;
@@ -103,10 +104,11 @@ export interface Components extends BusContext {
 function withStartUp(
   context: BusContext,
   options: BusOptions,
-): BusContext & Pick<Components, 'startPolicy' | 'sendQueues'> {
+): BusContext & Pick<Components, 'startPolicy' | 'sendQueues' | 'rejectedSends'> {
   const isWanted = booleanOption('connectInBackground', options.connectInBackground);
   const startPolicy = new StartPolicy(context, isWanted && context.engine.capabilities.retriableStart === true);
-  return { ...context, startPolicy, sendQueues: new SendQueues(context) };
+  const rejectedSends = new RejectedSends(context);
+  return { ...context, startPolicy, rejectedSends, sendQueues: new SendQueues(context, rejectedSends.record) };
 }
 
 function shutdownComponents(context: BusContext): Pick<Components, 'shutdownDeadline' | 'operations' | 'sendSteps'> {
@@ -153,15 +155,14 @@ export function createComponents(options: BusOptions): Components {
   const context = { ...base, ...shutdownComponents(base), losses: new LossMonitor(base) };
   const { engine, clock, limits } = context;
   const channels = new Channels(engine);
-  const fullChannels = new FullChannels(clock);
-  const batcher = new SendBatcher(engine, limits, fullChannels.record.bind(fullChannels), clock);
+  const batcher = new SendBatcher(engine, limits, context.rejectedSends.record);
   const steps = sendComponents(context, options);
   const builder = new MessageBuilder({ ...context, ...steps });
   const delays: Delays = new Delays({ ...context, channels, batcher, toJobStore: (...job) => leftovers.copy(...job) });
   const telemetry = telemetrySettings(options);
   const sender = new Sender({ ...context, ...steps, channels, builder, batcher, delays });
   const failures: FailureRegistry = new FailureRegistry(() => ({ ...context, channels, stores }));
-  const sending = { ...context, ...steps, failures, channels, batcher, fullChannels, sender };
+  const sending = { ...context, ...steps, failures, channels, batcher, sender };
   const logStore = new LogStore({ ...sending, delays, canMigrate: (queue) => stores.canMigrate(queue) });
   const onWorker: Leftovers['watch'] = (queue, store) => leftovers.watch(queue, store);
   const stores: StoreSelector = new StoreSelector({

@@ -51,7 +51,11 @@ export class SendQueues {
   readonly #queues = new Map<string, SendQueue>();
   #sends = 0;
 
-  constructor(private readonly deps: Pick<BusContext, 'engine' | 'clock' | 'limits'>) {}
+  /** `onTimedOut` is called for a send whose channel could not be set up within the delivery timeout. */
+  constructor(
+    private readonly deps: Pick<BusContext, 'engine' | 'clock' | 'limits'>,
+    private readonly onTimedOut?: (channel: string, error: TrunklineError) => void,
+  ) {}
 
   /**
    * Returns undefined if the caller can continue immediately. `name` is the channel, or ends with a space and the channel.
@@ -110,6 +114,8 @@ export class SendQueues {
       signal?.removeEventListener('abort', onAbort);
       limit?.remove();
       if (timeoutMs === undefined) this.#sends -= 1;
+      if (timeoutMs === undefined && queue.outage !== undefined && error === queue.outage.error)
+        this.onTimedOut?.(channelOf(name), queue.outage.error);
       if (error === undefined) resolve();
       else reject(error);
     };

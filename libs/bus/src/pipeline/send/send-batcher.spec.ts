@@ -1,5 +1,4 @@
 import { describe, expect, it } from '@jest/globals';
-import { VirtualClock } from '@trunkline/platform';
 import { PublishFailed } from '../../core/errors/engine-errors.js';
 import type { OutgoingMessage } from '../../core/engine.js';
 import { TrunklineError } from '../../core/errors/error.js';
@@ -13,7 +12,7 @@ const message = (channel: string, bytes = 1): OutgoingMessage => ({
   headers: new Map(),
 });
 
-function setUp(limits: LimitOptions = {}, clock?: VirtualClock) {
+function setUp(limits: LimitOptions = {}) {
   const batches: string[][] = [];
   const publishes: { resolve(): void; reject(reason: Error): void }[] = [];
   const engine = {
@@ -22,7 +21,7 @@ function setUp(limits: LimitOptions = {}, clock?: VirtualClock) {
       return new Promise<void>((resolve, reject) => publishes.push({ resolve, reject }));
     },
   };
-  const batcher = new SendBatcher(engine, { ...DEFAULT_BUS_LIMITS, ...limits }, undefined, clock);
+  const batcher = new SendBatcher(engine, { ...DEFAULT_BUS_LIMITS, ...limits });
   return { batches, publishes, batcher };
 }
 
@@ -31,44 +30,6 @@ async function nextTick(): Promise<void> {
 }
 
 describe('a send batcher', () => {
-  it('names a send that has waited 15 s, but no reply and no stored send of its batch', async () => {
-    const clock = new VirtualClock();
-    let call!: PublishCall;
-    const publish = (messages, onStored) => (call = new PublishCall(messages.length, onStored)).settled;
-    const batcher = new SendBatcher({ publish }, DEFAULT_BUS_LIMITS, undefined, clock);
-    void batcher.send(message('replies'), 'frame');
-    const [stored, stuck] = [batcher.send(message('stored')), batcher.send(message('stuck'))];
-    await nextTick();
-    call.done(1);
-    await stored;
-    clock.advance(14_999);
-    expect(batcher.whyStalled).toBeUndefined();
-    clock.advance(1);
-    expect(batcher.whyStalled).toBe('a send to stuck has waited 15 s for the server to store it');
-    call.done(2);
-    await stuck;
-    expect(batcher.whyStalled).toBeUndefined();
-    call.done(0);
-    await nextTick();
-    expect(clock.pending).toBe(0);
-  });
-
-  it('times each send from its own batch', async () => {
-    const clock = new VirtualClock();
-    const { batcher, publishes } = setUp({}, clock);
-    const first = batcher.send(message('first'));
-    await nextTick();
-    clock.advance(10_500);
-    void batcher.send(message('second'));
-    await nextTick();
-    publishes[0]!.resolve();
-    await first;
-    clock.advance(14_999);
-    expect(batcher.whyStalled).toBeUndefined();
-    clock.advance(1_000);
-    expect(batcher.whyStalled).toContain('a send to second has waited 15 s');
-  });
-
   it('settles a send that the engine reports as stored, while another of its batch is pending', async () => {
     const call = { done: (_index: number, _error?: TrunklineError): void => {} };
     const publish = (messages: readonly OutgoingMessage[], onStored?: (index: number) => void): Promise<void> => {

@@ -1,16 +1,9 @@
-import { soon, type Clock } from '@trunkline/kernel';
+import { soon } from '@trunkline/kernel';
 import { PublishFailed } from '../../core/errors/engine-errors.js';
 import type { BusEngine, EngineCombination, EngineRole, OutgoingMessage } from '../../core/engine.js';
 import { TrunklineError, dropStackFrames, tooLarge } from '../../core/errors/error.js';
 import type { BusLimits } from '../../core/options/limits.js';
 import { IdleWaiter } from '../../core/waiting.js';
-import { serverFullError } from '../../core/errors/server-full.js';
-import { Stopwatch } from './stopwatch.js';
-
-/** A process that is not ready receives no traffic, so it may never send again. Its rejections must therefore expire. */
-const REJECTION_EXPIRY_MS = 30_000;
-/** A send that has waited this long is stalled. That is longer than a failover, and half of the default delivery timeout. */
-const SEND_STALL_SECONDS = 15;
 
 /**
  * The limit for the replies and stream frames of a bus whose `maxPendingSendBytes` is lower. With default settings, a
@@ -23,7 +16,7 @@ const FRAME_BYTES_PACED = 8_388_608;
 /** Called once for each message, without an error if the engine has stored it. */
 export type SendCallback = (error?: TrunklineError) => void;
 
-type SendListener = (channel: string, error: TrunklineError | undefined) => void;
+type SendListener = (channel: string, error: TrunklineError | undefined, isFrame: boolean) => void;
 
 type BatcherLimits = Pick<BusLimits, 'maxMessageBytes' | 'maxPendingSends' | 'maxPendingSendBytes'>;
 
@@ -56,8 +49,7 @@ class QueuedSend {
 export class SendBatcher {
   readonly #waiting: QueuedSend[] = [];
   readonly #waitingRepairs: QueuedSend[] = [];
-  /** The batches that the engine has, oldest first, each with the stopwatch's time at which it got them. */
-  readonly #inFlight = new Map<readonly QueuedSend[], number>();
+  readonly #inFlight = new Set<readonly QueuedSend[]>();
   /** The limits apply to each server of a combined engine, so that an outage of one leaves capacity for the other. */
   readonly #pending: Record<EngineRole, Pending> = { topics: { count: 0, bytes: 0 }, rest: { count: 0, bytes: 0 } };
   readonly #frames: Pending = { count: 0, bytes: 0 };
@@ -67,20 +59,16 @@ export class SendBatcher {
   readonly #combination: EngineCombination | undefined;
   readonly #limits: BatcherLimits;
   readonly #onSettled: SendListener | undefined;
-  /** Runs while a batch is in flight. Absent without a clock, and no send then counts as stalled. */
-  readonly #stopwatch: Stopwatch | undefined;
 
   constructor(
     engine: Pick<BusEngine, 'publish'> & Partial<Pick<BusEngine, 'capabilities'>>,
     limits: BatcherLimits,
     onSettled?: SendListener,
-    clock?: Clock,
   ) {
     this.#engine = engine;
     this.#combination = engine.capabilities?.combination;
     this.#limits = limits;
     this.#onSettled = onSettled;
-    this.#stopwatch = clock && new Stopwatch(clock);
   }
 
   /** The number of messages that the engine has not yet acknowledged. */
@@ -91,18 +79,6 @@ export class SendBatcher {
   /** Whether a stream or upload must wait for the acknowledgement of its frames before it sends another. */
   get hasFrameBacklog(): boolean {
     return this.#frames.bytes > FRAME_BYTES_PACED;
-  }
-
-  /** For health: names the oldest stalled send. Replies and frames are left out, because their receiver may be gone. */
-  get whyStalled(): string | undefined {
-    for (const [batch, sentSeconds] of this.#inFlight) {
-      const waitedSeconds = (this.#stopwatch?.seconds ?? 0) - sentSeconds;
-      if (waitedSeconds < SEND_STALL_SECONDS) break;
-      const send = batch.find(({ isSettled, pending }) => !isSettled && pending !== this.#frames);
-      if (send !== undefined)
-        return `a send to ${send.message.channel} has waited ${waitedSeconds} s for the server to store it`;
-    }
-    return undefined;
   }
 
   /** The pending sends of the server that has this role. */
@@ -142,14 +118,13 @@ export class SendBatcher {
 
   /** @internal Identifies the batch that has been in flight for the longest time. */
   get oldestBatch(): object | undefined {
-    return this.#inFlight.keys().next().value;
+    return this.#inFlight.values().next().value;
   }
 
   /** @internal Rejects the sends in flight, which the engine may still store. Returns their channels. */
   failAll(error: TrunklineError): readonly string[] {
-    const sends = [...this.#inFlight.keys()].flat().filter(({ isSettled }) => !isSettled);
+    const sends = [...this.#inFlight].flat().filter(({ isSettled }) => !isSettled);
     this.#inFlight.clear();
-    this.#stopwatch?.stop();
     this.#settle(sends, () => error);
     return [...new Set(sends.map(({ message }) => message.channel))];
   }
@@ -181,7 +156,7 @@ export class SendBatcher {
       // A callback must not run inside the engine.
       if (stored.push(batch[index]!) === 1) soon(() => this.#settle(stored.splice(0)));
     };
-    this.#inFlight.set(batch, this.#stopwatch?.start() ?? 0);
+    this.#inFlight.add(batch);
     try {
       await this.#engine.publish(
         batch.map(({ message }) => message),
@@ -192,7 +167,6 @@ export class SendBatcher {
       return this.#settle(batch, (index) => (reason instanceof PublishFailed ? reason.failed.get(index) : batchError));
     } finally {
       this.#inFlight.delete(batch);
-      if (this.#inFlight.size === 0) this.#stopwatch?.stop();
     }
     this.#settle(batch);
   }
@@ -205,34 +179,10 @@ export class SendBatcher {
       send.pending.bytes -= countedBytes(send.message);
       send.pending.count -= 1;
       const error = errorOf?.(index);
-      this.#onSettled?.(send.message.channel, error);
+      this.#onSettled?.(send.message.channel, error, send.pending === this.#frames);
       send.callback(error);
     }
     this.#empty.changed();
-  }
-}
-
-/** Remembers the channels whose latest send was rejected by a full server. */
-export class FullChannels {
-  readonly #rejections = new Map<string, { readonly detail: string; readonly atMs: number }>();
-
-  constructor(private readonly clock: Pick<Clock, 'monotonicMs'>) {}
-
-  /** For health. */
-  get problem(): string | undefined {
-    for (const [channel, { detail, atMs }] of this.#rejections) {
-      if (this.clock.monotonicMs() - atMs < REJECTION_EXPIRY_MS) return `cannot send to ${channel}: ${detail}`;
-      this.#rejections.delete(channel);
-    }
-    return undefined;
-  }
-
-  record(channel: string, error: TrunklineError | undefined): void {
-    if (error === undefined) {
-      if (this.#rejections.size > 0) this.#rejections.delete(channel);
-    } else if (serverFullError(error) !== undefined) {
-      this.#rejections.set(channel, { detail: error.detail, atMs: this.clock.monotonicMs() });
-    }
   }
 }
 
