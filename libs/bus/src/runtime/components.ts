@@ -153,7 +153,7 @@ export function createComponents(options: BusOptions): Components {
   checkObjectOptions('Bus', options, ['claims', 'clock', 'random']);
   const base = withStartUp(createContext(options), options);
   const context = { ...base, ...shutdownComponents(base), losses: new LossMonitor(base) };
-  const { engine, clock, limits } = context;
+  const { engine, limits } = context;
   const channels = new Channels(engine);
   const batcher = new SendBatcher(engine, limits, context.rejectedSends.record);
   const steps = sendComponents(context, options);
