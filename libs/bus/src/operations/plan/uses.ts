@@ -156,13 +156,15 @@ export function optionalUsesOf({ telemetry, shared, consumers, channels, groupSe
 }
 
 /** On Apache Kafka, positions expire, and a group then needs its checkpoints to skip and repeat nothing. */
-export function positionUses({ engine, shared, consumers }: UseSources): ResourceUse[] {
+export function positionUses({ engine, shared, consumers, declarations }: UseSources): ResourceUse[] {
   const isCombined = engine.capabilities.combination !== undefined;
   const groups = consumers.filter(
     (spec) => checkpointedGroupOf(spec) !== undefined && !(isCombined && spec.isWork === true),
   );
   const by = 'checkpoints of positions';
-  return groups.length === 0 ? [] : [...reads(by, [shared.checkpoints]), ...writes(by, [shared.checkpoints])];
+  const own = groups.length === 0 ? [] : [...reads(by, [shared.checkpoints]), ...writes(by, [shared.checkpoints])];
+  const moved = [...declarations.manages].filter(([, { kind }]) => kind === 'topic');
+  return [...own, ...moved.flatMap(([group]) => writes(`move ${group}`, [shared.checkpoints]))];
 }
 
 /** See `LossMonitor`. */
