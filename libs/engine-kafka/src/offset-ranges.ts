@@ -12,12 +12,13 @@ export async function offsetRanges(
   cluster: Cluster,
   topic: string,
   times: TimeRange,
+  timeoutMs: number = LOOKUP.timeoutMs,
 ): Promise<readonly PartitionRange[]> {
   try {
     const partitions = (await cluster.topic(topic))?.partitions.map(({ partition }) => ({ topic, partition })) ?? [];
     const find = async (spec: OffsetSpec | undefined): Promise<readonly (number | undefined)[]> => {
       if (spec === undefined) return [];
-      const found = await offsetsFor(cluster, partitions, spec, LOOKUP);
+      const found = await offsetsFor(cluster, partitions, spec, { ...LOOKUP, timeoutMs });
       for (const { error } of found) if (error !== undefined) throw error;
       return found.map(({ offset }) => (offset < 0 ? undefined : offset));
     };

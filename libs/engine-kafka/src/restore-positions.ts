@@ -58,7 +58,7 @@ async function checkpointsOf(
   checkpointOf: CheckpointLookup,
 ): Promise<{ topic: string; partition: number; offset: number }[]> {
   const topicId = await topicIdOf(cluster, topic);
-  const ranges = topicId === ZERO_UUID ? [] : await offsetRanges(cluster, topic, {});
+  const ranges = topicId === ZERO_UUID ? [] : await offsetRanges(cluster, topic, {}, READY_TIMEOUT_MS);
   if (ranges.every(({ end }) => end === 0)) return [];
   const offsets = await Promise.all(ranges.map((range) => checkpointOf(topic, topicId, range)));
   return ranges.flatMap(({ partition }, at) =>

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { Bus, json, queue } from '@trunkline/bus';
+import { Bus, json, queue, topic } from '@trunkline/bus';
 import { KafkaClient } from '@trunkline/kafka-client';
 import { kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
@@ -20,8 +20,8 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'a node of Apac
   let cluster: ApacheKafkaCluster;
   const buses: Bus[] = [];
   beforeAll(async () => {
-    // With Kafka's default session, the metadata lists the dead node during the whole start.
-    cluster = await startApacheKafkaCluster({ port: PORT, properties: { 'broker.session.timeout.ms': '9000' } });
+    // With twice Kafka's default session, the metadata lists the dead node for longer than an ordinary lookup waits.
+    cluster = await startApacheKafkaCluster({ port: PORT, properties: { 'broker.session.timeout.ms': '18000' } });
   });
   afterAll(async () => {
     await Promise.all(buses.map((bus) => bus.close()));
@@ -43,13 +43,19 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'a node of Apac
     return worker.health().sharing;
   }
 
-  it('does not hold up the start of a new share group', async () => {
+  it('does not hold up the start of a new share group, or fail that of a new subscriber', async () => {
     const probe = createBus();
     await probe.start();
     const admin = probe.native(KafkaClient).admin();
     await until('all nodes have joined', async () => (await admin.cluster.describe()).brokers.length === 3, WAIT_MS);
     expect(await runJob('mail.first')).toBe('leases');
+    const orders = topic('orders', json<number>(), { partitions: 6 });
+    await probe.publish(orders, 1);
     await cluster.node(1).kill();
-    expect(await runJob('mail.second')).toBe('leases');
+    const billing = createBus();
+    const subscriber = billing.subscribe(orders, () => {});
+    const [sharing] = await Promise.all([runJob('mail.second'), billing.start()]);
+    expect(sharing).toBe('leases');
+    await until('the event has run', () => subscriber.health().handled === 1, WAIT_MS);
   });
 });
