@@ -43,7 +43,7 @@ export class BusProcess {
   healthProblems(): string[] {
     const health = this.#bus?.health();
     if (this.#isLeaving || health?.status === 'up') return [];
-    return [`${this.host.name} is not up: ${JSON.stringify(health?.lanes ?? 'not started')}`];
+    return [`${this.host.name} is not up: ${JSON.stringify(health?.reason ?? health?.lanes ?? 'not started')}`];
   }
 
   /** Shuts down gracefully. */

@@ -53,12 +53,19 @@ it('rejects a delay or a key that is passed in place of the options', async () =
 
 it.each([null, false])('rejects %s in place of an option that is an object', async (value) => {
   const rejection = (name) => `${name} must be an object or undefined, got ${value === null ? 'null' : 'boolean'}`;
-  for (const name of ['rate', 'batch', 'idempotent']) {
+  for (const name of ['batch', 'idempotent', ...(value === null ? [] : ['rate'])]) {
     expect(() => bus.work(Mail, ignore, { [name]: value })).toThrow(`[MISUSE] work mail: ${rejection(name)}`);
     expect(() => bus.subscribe(Orders, ignore, { [name]: value })).toThrow(rejection(name));
   }
   for (const name of ['claims', 'clock', 'random'])
     expect(() => new Bus({ service: 'shop', engine: new MemoryEngine(), [name]: value })).toThrow(rejection(name));
+});
+
+it('runs a handler whose rate is null without a limit', async () => {
+  const ran = Promise.withResolvers<string>();
+  bus.work(Mail, ran.resolve, { rate: null } as object);
+  await bus.enqueue(Mail, 'job');
+  expect(await ran.promise).toBe('job');
 });
 
 it.each([null, false, new Error('failed'), { headers: {} }])(

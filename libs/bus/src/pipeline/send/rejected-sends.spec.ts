@@ -23,6 +23,20 @@ it('reports a send that timed out for 30 s, apart from a full server', () => {
   expect([sends.whyUnavailable, sends.whyFull]).toEqual([undefined, 'cannot send to replies: no space']);
 });
 
+it('keeps reporting a full server after a timeout in the same channel', () => {
+  const { sends } = create();
+  for (const error of [FULL, TIMED_OUT]) sends.record('orders', error);
+  expect(sends.whyFull).toBe('cannot send to orders: no space');
+});
+
+it('reports the reachable server of a combined engine while the other is unreachable', () => {
+  const engines = { topics: { capabilities: {} } };
+  const capabilities = { whyUnreachable: () => 'Redis', combination: { roleOf: () => 'topics', engines } };
+  const sends = new RejectedSends({ clock: new VirtualClock(), engine: { capabilities } } as never);
+  sends.record('orders', TIMED_OUT);
+  expect(sends.whyUnavailable).toContain('orders');
+});
+
 it('forgets a rejection when its own channel accepts a send', () => {
   const { sends } = create();
   sends.record('orders', TIMED_OUT);

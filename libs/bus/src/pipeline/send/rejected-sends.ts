@@ -1,4 +1,5 @@
 import type { BusContext } from '../../core/context.js';
+import { engineOf } from '../../core/engine-roles.js';
 import type { TrunklineError } from '../../core/errors/error.js';
 import { serverFullError } from '../../core/errors/server-full.js';
 
@@ -26,18 +27,21 @@ export class RejectedSends {
     return this.#describe(false);
   }
 
-  /** The failure of a reply or a stream's frame counts only on a full server, because its receiver may be gone. */
+  /** `isFrame` marks a reply or an item. Its failure counts only on a full server, because its receiver may be gone. */
   readonly record = (channel: string, error: TrunklineError | undefined, isFrame: boolean = false): void => {
     if (error === undefined) {
       if (this.#rejections.size > 0) this.#rejections.delete(channel);
       return;
     }
-    const { clock, engine } = this.deps;
+    const [atMs, known] = [this.deps.clock.monotonicMs(), this.#rejections.get(channel)];
     const isServerFull = serverFullError(error) !== undefined;
-    const isUnavailable = error.code === 'ENGINE_UNAVAILABLE' && !isFrame;
-    // The engine reports an unreachable server itself, and notices its return without a send.
-    if (isServerFull || (isUnavailable && engine.capabilities.whyUnreachable?.() === undefined))
-      this.#rejections.set(channel, { detail: error.detail, atMs: clock.monotonicMs(), isServerFull });
+    if (!isServerFull) {
+      if (error.code !== 'ENGINE_UNAVAILABLE' || isFrame) return;
+      if (known?.isServerFull === true && atMs - known.atMs < REJECTION_EXPIRY_MS) return;
+      // The engine reports an unreachable server itself, and notices its return without a send.
+      if (engineOf(this.deps.engine, channel).capabilities.whyUnreachable?.() !== undefined) return;
+    }
+    this.#rejections.set(channel, { detail: error.detail, atMs, isServerFull });
   };
 
   #describe(wantsFull: boolean): string | undefined {

@@ -82,5 +82,6 @@ const ADVICE: Partial<Record<keyof typeof NAMES, OptionAdvice>> = {
 
 export function checkHandlerOptions(method: keyof typeof NAMES, name: string, options: object): void {
   checkOptionNames(`${method} ${name}`, options, NAMES[method], ADVICE[method]);
-  checkObjectOptions(`${method} ${name}`, options, ['rate', 'batch', 'idempotent']);
+  const hasNoRate = (options as WorkOptions).rate === null; // As in `setLimits`, null is no limit.
+  checkObjectOptions(`${method} ${name}`, options, ['batch', 'idempotent', ...(hasNoRate ? [] : ['rate'])]);
 }
