@@ -50,8 +50,8 @@ it.each([
   ['an unreachable server', 'broker 1 is unreachable', TIMED_OUT, false],
   ['a reply', undefined, TIMED_OUT, true],
   ['a denied send', undefined, new TrunklineError('ENGINE_REFUSED', 'denied'), false],
-])('does not report %s', (_, whyUnreachable, error, isFrame) => {
+])('does not report %s', (_, whyUnreachable, error, isAuxiliary) => {
   const { sends } = create(whyUnreachable);
-  sends.record('orders', error, isFrame);
+  sends.record('orders', error, isAuxiliary);
   expect(sends.whyUnavailable).toBeUndefined();
 });

@@ -27,8 +27,11 @@ export class RejectedSends {
     return this.#describe(false);
   }
 
-  /** `isFrame` marks a reply or an item. Its failure counts only on a full server, because its receiver may be gone. */
-  readonly record = (channel: string, error: TrunklineError | undefined, isFrame: boolean = false): void => {
+  /**
+   * An auxiliary send counts only on a full server. That is a reply or an item, whose receiver may be gone, or a repair
+   * such as a dead letter, whose sender reports the failure itself.
+   */
+  readonly record = (channel: string, error: TrunklineError | undefined, isAuxiliary: boolean = false): void => {
     if (error === undefined) {
       if (this.#rejections.size > 0) this.#rejections.delete(channel);
       return;
@@ -36,7 +39,7 @@ export class RejectedSends {
     const [atMs, known] = [this.deps.clock.monotonicMs(), this.#rejections.get(channel)];
     const isServerFull = serverFullError(error) !== undefined;
     if (!isServerFull) {
-      if (error.code !== 'ENGINE_UNAVAILABLE' || isFrame) return;
+      if (error.code !== 'ENGINE_UNAVAILABLE' || isAuxiliary) return;
       if (known?.isServerFull === true && atMs - known.atMs < REJECTION_EXPIRY_MS) return;
       // The engine reports an unreachable server itself, and notices its return without a send.
       if (engineOf(this.deps.engine, channel).capabilities.whyUnreachable?.() !== undefined) return;

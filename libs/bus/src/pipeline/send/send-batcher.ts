@@ -16,7 +16,7 @@ const FRAME_BYTES_PACED = 8_388_608;
 /** Called once for each message, without an error if the engine has stored it. */
 export type SendCallback = (error?: TrunklineError) => void;
 
-type SendListener = (channel: string, error: TrunklineError | undefined, isFrame: boolean) => void;
+type SendListener = (channel: string, error: TrunklineError | undefined, isAuxiliary: boolean) => void;
 
 type BatcherLimits = Pick<BusLimits, 'maxMessageBytes' | 'maxPendingSends' | 'maxPendingSendBytes'>;
 
@@ -179,7 +179,7 @@ export class SendBatcher {
       send.pending.bytes -= countedBytes(send.message);
       send.pending.count -= 1;
       const error = errorOf?.(index);
-      this.#onSettled?.(send.message.channel, error, send.pending === this.#frames);
+      this.#onSettled?.(send.message.channel, error, send.pending === this.#frames || send.message.isRepair === true);
       send.callback(error);
     }
     this.#empty.changed();
