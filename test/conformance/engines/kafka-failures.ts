@@ -64,7 +64,8 @@ export function describeFailures(name: string, open: () => Promise<KillableServe
       );
 
     it('writes every acknowledged message once and in order, and keeps consuming, across broker crashes', async () => {
-      const engine = await startEngine();
+      // Each outage lasts the 10 s until the subscriptions report it, and then the start of a JVM.
+      const engine = await startEngine({ deliveryTimeoutMs: 90_000 });
       const channel = await createChannel(engine, 2);
       const seen: string[] = [];
       const broadcast: string[] = [];
@@ -119,7 +120,7 @@ export function describeFailures(name: string, open: () => Promise<KillableServe
         () => broadcastReader.status().state === 'running',
         WAIT_MS,
       );
-    }, 180_000);
+    }, 300_000);
 
     it('reassigns the partitions and unfinished messages of a crashed member', async () => {
       const survivor = await startEngine();
