@@ -83,8 +83,7 @@ function redriveUses({ consumers, declarations, shared }: UseSources): ResourceU
     const own = (['read', 'write'] as const).map((kind) => ({ by, kind, spec: redrives.spec, isOnDemand: true }));
     return [...own, ...reads(by, [shared.pauses])];
   });
-  const managed = [...declarations.manages].filter(([, { kind }]) => kind === 'topic');
-  const managers = managed.flatMap(([group]) => [
+  const managers = managedSubscribers(declarations).flatMap((group) => [
     ...writes(`manage ${group}`, [redriveSpec(group)]),
     ...reads(`backlog of ${group}`, [redriveSpec(group)]),
   ]);
@@ -163,8 +162,13 @@ export function positionUses({ engine, shared, consumers, declarations }: UseSou
   );
   const by = 'checkpoints of positions';
   const own = groups.length === 0 ? [] : [...reads(by, [shared.checkpoints]), ...writes(by, [shared.checkpoints])];
-  const moved = [...declarations.manages].filter(([, { kind }]) => kind === 'topic');
-  return [...own, ...moved.flatMap(([group]) => writes(`move ${group}`, [shared.checkpoints]))];
+  const moves = managedSubscribers(declarations).flatMap((group) => writes(`move ${group}`, [shared.checkpoints]));
+  return [...own, ...moves];
+}
+
+/** The managed groups that read a topic. */
+function managedSubscribers({ manages }: UseSources['declarations']): string[] {
+  return [...manages].flatMap(([group, { kind }]) => (kind === 'topic' ? [group] : []));
 }
 
 /** See `LossMonitor`. */
