@@ -71,11 +71,16 @@ export const GATE = [
   { name: 'contracts', command: 'npm run proto:check' },
   { name: 'spec-files', command: 'node scripts/checks/unassigned-specs.mjs' },
   { name: 'getting-started', ...installed, specs: ['test/package/getting-started.*'], programs: ['curl'] },
-  { name: 'conformance', ...conformance, specs: ['test/conformance/engines/{kafka-trunkline,kafka-apache,redis}.*'] },
   {
-    name: 'job-store-model',
-    ...engines('redis-server'),
-    specs: ['test/integration/engines/redis/job-store/redis-job-store-model.*'],
+    // One part, so that the other files use the idle workers while the conformance suite waits for Apache Kafka.
+    name: 'engines-core',
+    ...engines(...STORES, ...KAFKA),
+    specs: [
+      'test/conformance/engines/{kafka-trunkline,kafka-apache,redis}.*',
+      'test/integration/engines/redis/job-store/redis-job-store-model.*',
+      'test/integration/engines/postgres/**/!(*.slow.spec.*)',
+    ],
+    timeoutMinutes: 20,
   },
   { name: 'lifecycle-sample', ...lifecycle, specs: ['test/conformance/engines/lifecycle-sample.*'] },
   { name: 'programs', ...lifecycle, specs: ['test/conformance/engines/programs.*'] },
@@ -86,11 +91,6 @@ export const GATE = [
     command: `${lifecycle.command} --maxConcurrency=10`,
     specs: ['test/integration/engines/health/**'],
     programs: STORES,
-  },
-  {
-    name: 'engines-postgres',
-    ...engines(...STORES, ...KAFKA),
-    specs: ['test/integration/engines/postgres/**/!(*.slow.spec.*)'],
   },
   { name: 'demo-cluster', ...e2e(), specs: ['test/e2e/demo-cluster/tour.*'] },
   { name: 'stored-formats', ...upgrade, specs: ['test/upgrade/data/**'] },
