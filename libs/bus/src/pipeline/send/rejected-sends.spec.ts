@@ -23,10 +23,14 @@ it('reports a send that timed out for 30 s, apart from a full server', () => {
   expect([sends.whyUnavailable, sends.whyFull]).toEqual([undefined, 'cannot send to replies: no space']);
 });
 
-it('keeps reporting a full server after a timeout in the same channel', () => {
-  const { sends } = create();
-  for (const error of [FULL, TIMED_OUT]) sends.record('orders', error);
+it('reports a full server and a later timeout in the same channel for 30 s each', () => {
+  const { clock, sends } = create();
+  sends.record('orders', FULL);
+  clock.advance(29_000);
+  sends.record('orders', TIMED_OUT);
   expect(sends.whyFull).toBe('cannot send to orders: no space');
+  clock.advance(1_000);
+  expect([sends.whyFull, sends.whyUnavailable]).toEqual([undefined, 'cannot send to orders: too few replicas']);
 });
 
 it('reports the reachable server of a combined engine while the other is unreachable', () => {

@@ -6,25 +6,23 @@ import { serverFullError } from '../../core/errors/server-full.js';
 /** A process that is not ready receives no traffic, so it may never send again. Its rejections must therefore expire. */
 const REJECTION_EXPIRY_MS = 30_000;
 
-interface Rejection {
-  readonly detail: string;
-  readonly atMs: number;
-  readonly isServerFull: boolean;
-}
+/** The latest rejection of each channel. */
+type Rejections = Map<string, { readonly detail: string; readonly atMs: number }>;
 
 /** Remembers, for health, the channels whose latest send a reachable server could not store. */
 export class RejectedSends {
-  readonly #rejections = new Map<string, Rejection>();
+  readonly #full: Rejections = new Map();
+  readonly #unavailable: Rejections = new Map();
 
   constructor(private readonly deps: Pick<BusContext, 'clock' | 'engine'>) {}
 
   get whyFull(): string | undefined {
-    return this.#describe(true);
+    return this.#describe(this.#full);
   }
 
   /** The server has another problem than space, such as too few replicas. */
   get whyUnavailable(): string | undefined {
-    return this.#describe(false);
+    return this.#describe(this.#unavailable);
   }
 
   /**
@@ -33,24 +31,23 @@ export class RejectedSends {
    */
   readonly record = (channel: string, error: TrunklineError | undefined, isAuxiliary: boolean = false): void => {
     if (error === undefined) {
-      if (this.#rejections.size > 0) this.#rejections.delete(channel);
+      if (this.#full.size > 0) this.#full.delete(channel);
+      if (this.#unavailable.size > 0) this.#unavailable.delete(channel);
       return;
     }
-    const [atMs, known] = [this.deps.clock.monotonicMs(), this.#rejections.get(channel)];
-    const isServerFull = serverFullError(error) !== undefined;
-    if (!isServerFull) {
-      if (error.code !== 'ENGINE_UNAVAILABLE' || isAuxiliary) return;
-      if (known?.isServerFull === true && atMs - known.atMs < REJECTION_EXPIRY_MS) return;
-      // The engine reports an unreachable server itself, and notices its return without a send.
-      if (engineOf(this.deps.engine, channel).capabilities.whyUnreachable?.() !== undefined) return;
-    }
-    this.#rejections.set(channel, { detail: error.detail, atMs, isServerFull });
+    const { clock, engine } = this.deps;
+    const rejection = { detail: error.detail, atMs: clock.monotonicMs() };
+    if (serverFullError(error) !== undefined) return void this.#full.set(channel, rejection);
+    if (error.code !== 'ENGINE_UNAVAILABLE' || isAuxiliary) return;
+    // The engine reports an unreachable server itself, and notices its return without a send.
+    if (engineOf(engine, channel).capabilities.whyUnreachable?.() === undefined)
+      this.#unavailable.set(channel, rejection);
   };
 
-  #describe(wantsFull: boolean): string | undefined {
-    for (const [channel, { detail, atMs, isServerFull }] of this.#rejections) {
-      if (this.deps.clock.monotonicMs() - atMs >= REJECTION_EXPIRY_MS) this.#rejections.delete(channel);
-      else if (isServerFull === wantsFull) return `cannot send to ${channel}: ${detail}`;
+  #describe(rejections: Rejections): string | undefined {
+    for (const [channel, { detail, atMs }] of rejections) {
+      if (this.deps.clock.monotonicMs() - atMs < REJECTION_EXPIRY_MS) return `cannot send to ${channel}: ${detail}`;
+      rejections.delete(channel);
     }
     return undefined;
   }
