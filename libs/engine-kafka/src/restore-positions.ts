@@ -1,11 +1,12 @@
-import type { CheckpointLookup } from '@trunkline/bus/engine';
+import { type CheckpointLookup, TrunklineError } from '@trunkline/bus/engine';
 import type { Admin, Cluster } from '@trunkline/kafka-client';
-import { ZERO_UUID } from '@trunkline/kernel';
+import { type Clock, ZERO_UUID, sleep } from '@trunkline/kernel';
 import { findShareGroup } from './leases/group-type.js';
 import { offsetRanges } from './offset-ranges.js';
 import { READY_TIMEOUT_MS } from './readiness.js';
 
 const OPTIONS = { timeoutMs: READY_TIMEOUT_MS };
+const RETRY_MS = 500;
 
 /** See `EngineCapabilities.restorePositions`. */
 export async function restorePositions(
@@ -60,8 +61,23 @@ async function checkpointsOf(
   const topicId = await topicIdOf(cluster, topic);
   const ranges = topicId === ZERO_UUID ? [] : await offsetRanges(cluster, topic, {}, READY_TIMEOUT_MS);
   if (ranges.every(({ end }) => end === 0)) return [];
-  const offsets = await Promise.all(ranges.map((range) => checkpointOf(topic, topicId, range)));
+  const offsets = await outlastFailover(cluster.ports.clock, () =>
+    Promise.all(ranges.map((range) => checkpointOf(topic, topicId, range))),
+  );
   return ranges.flatMap(({ partition }, at) =>
     offsets[at] === undefined ? [] : { topic, partition, offset: offsets[at] },
   );
+}
+
+/** Retries a read of the checkpoints, which gives up after 10 s, for as long as the other steps of a start wait. */
+async function outlastFailover<T>(clock: Clock, read: () => Promise<T>): Promise<T> {
+  const deadlineMs = clock.monotonicMs() + READY_TIMEOUT_MS;
+  for (;;) {
+    try {
+      return await read();
+    } catch (reason) {
+      if (!(reason instanceof TrunklineError && reason.retriable) || clock.monotonicMs() >= deadlineMs) throw reason;
+      await sleep(clock, RETRY_MS);
+    }
+  }
 }

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { Bus, json, queue, topic } from '@trunkline/bus';
+import { Bus, type Topic, json, queue, topic } from '@trunkline/bus';
 import { KafkaClient } from '@trunkline/kafka-client';
 import { kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
@@ -43,19 +43,31 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'a node of Apac
     return worker.health().sharing;
   }
 
+  /** Starts the first subscriber of a topic, and resolves once it has run an event. */
+  async function runEvent(events: Topic<number>): Promise<void> {
+    const bus = createBus();
+    const subscriber = bus.subscribe(events, () => {});
+    await bus.start();
+    await until('the event has run', () => subscriber.health().handled === 1, WAIT_MS);
+  }
+
   it('does not hold up the start of a new share group, or fail that of a new subscriber', async () => {
     const probe = createBus();
     await probe.start();
     const admin = probe.native(KafkaClient).admin();
     await until('all nodes have joined', async () => (await admin.cluster.describe()).brokers.length === 3, WAIT_MS);
+    // Node 1 leads the checkpoints and some partitions of `orders`, but not `stock`.
+    await admin.topics.create([
+      { name: 'trunkline.tl-checkpoints', assignments: [[1, 2, 3]], configs: { 'cleanup.policy': 'compact' } },
+      { name: 'stock', assignments: [[2, 3, 1]] },
+    ]);
     expect(await runJob('mail.first')).toBe('leases');
-    const orders = topic('orders', json<number>(), { partitions: 6 });
-    await probe.publish(orders, 1);
+    const topics = Object.entries({ orders: 6, stock: 1 }).map(([name, partitions]) =>
+      topic(name, json<number>(), { partitions }),
+    );
+    for (const each of topics) await probe.publish(each, 1);
     await cluster.node(1).kill();
-    const billing = createBus();
-    const subscriber = billing.subscribe(orders, () => {});
-    const [sharing] = await Promise.all([runJob('mail.second'), billing.start()]);
+    const [sharing] = await Promise.all([runJob('mail.second'), ...topics.map(runEvent)]);
     expect(sharing).toBe('leases');
-    await until('the event has run', () => subscriber.health().handled === 1, WAIT_MS);
   });
 });
