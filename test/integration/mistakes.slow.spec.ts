@@ -52,6 +52,12 @@ describe('a misspelt option is rejected', () => {
     await expect(compiled).rejects.toThrow('TrunklineModule has no option "globalEnhancer"');
   });
 
+  it.each(['interceptors', 'sendInterceptors'])('rejects false as the %s of a traced module', async (name) => {
+    const options = { service: 'shop', engine: new MemoryEngine(), traces: true, [name]: false };
+    const imports = [TrunklineModule.forRoot(options)];
+    await expect(Test.createTestingModule({ imports }).compile()).rejects.toThrow(`${name} must be an array`);
+  });
+
   it('rejects an option of the module beside the factory of forRootAsync', () => {
     const options = { useFactory: () => ({ service: 'shop', engine: new MemoryEngine() }), handlers: false };
     expect(() => TrunklineModule.forRootAsync(options)).toThrow(

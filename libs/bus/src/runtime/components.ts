@@ -5,7 +5,7 @@ import { CallRoutes } from '../calls/routed/call-routes.js';
 import { ReplayMarks } from '../pipeline/consume/replay-marks.js';
 import type { BusOptions } from '../core/options/bus-options.js';
 import { BUS_OPTIONS } from '../core/options/known-bus-options.js';
-import { checkObjectOptions } from '../core/options/input-types.js';
+import { checkArrayOptions, checkObjectOptions } from '../core/options/input-types.js';
 import { checkOptionNames } from '../core/options/option-names.js';
 import { Channels } from '../core/channels.js';
 import { keepsJobPayloads } from '../core/messages/claims.js';
@@ -151,6 +151,7 @@ function sendComponents(
 export function createComponents(options: BusOptions): Components {
   checkOptionNames('Bus', options, BUS_OPTIONS);
   checkObjectOptions('Bus', options, ['claims', 'clock', 'random']);
+  checkArrayOptions('Bus', options, ['interceptors', 'sendInterceptors']);
   const base = withStartUp(createContext(options), options);
   const context = { ...base, ...shutdownComponents(base), losses: new LossMonitor(base) };
   const { engine, limits } = context;

@@ -1,5 +1,5 @@
 import { Bus, type BusOptions, TrunklineError } from '@trunkline/bus';
-import { BUS_OPTIONS, combineObservers } from '@trunkline/bus/engine';
+import { BUS_OPTIONS, checkArrayOptions, combineObservers } from '@trunkline/bus/engine';
 import type { Logger } from '@trunkline/kernel';
 import { nodeVersionFault } from '@trunkline/platform';
 import { drainMsOf } from './drain-option.js';
@@ -27,6 +27,7 @@ export function createBus(options: TrunklineModuleOptions): Bus {
 
 /** The tracing interceptors come first, so that a rejection by another interceptor is part of the trace. */
 function withTracing(options: BusOptions, logger: Logger, traces: BusTracer): BusOptions {
+  checkArrayOptions('TrunklineModule', options, ['interceptors', 'sendInterceptors']);
   const { messageTrace } = traces;
   const observer = combineObservers([messageTrace, traces, options.observer ?? {}], logger);
   return {

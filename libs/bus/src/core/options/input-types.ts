@@ -25,6 +25,14 @@ export function checkObjectOptions(subject: string, options: object, names: read
   }
 }
 
+/** Like `checkObjectOptions`, for arrays. `null` counts as an empty one. */
+export function checkArrayOptions(subject: string, options: object, names: readonly string[]): void {
+  for (const name of names) {
+    const value: unknown = Reflect.get(options, name) ?? [];
+    if (!Array.isArray(value)) throw wrongType(`${subject}: ${name}`, 'an array or undefined', value);
+  }
+}
+
 /** Throws `MISUSE` for anything but an object. A contract is undefined while its file is still being imported. */
 export function checkContract(contract: unknown, subject = 'the contract'): void {
   if (typeof contract === 'object' && contract !== null) return;

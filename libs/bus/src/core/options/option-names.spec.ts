@@ -61,6 +61,24 @@ it.each([null, false])('rejects %s in place of an option that is an object', asy
     expect(() => new Bus({ service: 'shop', engine: new MemoryEngine(), [name]: value })).toThrow(rejection(name));
 });
 
+it.each([false, ignore])('rejects %p in place of a list of interceptors', (value) => {
+  const rejection = (name) => `${name} must be an array or undefined, got ${typeof value}`;
+  const options: object = { interceptors: value };
+  expect(() => bus.work(Mail, ignore, options)).toThrow(`[MISUSE] work mail: ${rejection('interceptors')}`);
+  expect(() => bus.respond(Rows, async function* () {}, options)).toThrow(rejection('interceptors'));
+  for (const name of ['interceptors', 'sendInterceptors'])
+    expect(() => new Bus({ service: 'shop', engine: new MemoryEngine(), [name]: value })).toThrow(rejection(name));
+});
+
+it('accepts a kind whose rate is null beside one without a rate', async () => {
+  const [Welcome, Receipt] = [Mail.jobKind('welcome', text()), Mail.jobKind('receipt', text())];
+  const ran = Promise.withResolvers<string>();
+  bus.work(Welcome, ignore);
+  bus.work(Receipt, ran.resolve, { rate: null } as object);
+  await bus.enqueue(Receipt, 'job');
+  expect(await ran.promise).toBe('job');
+});
+
 it('runs a handler whose rate is null without a limit', async () => {
   const ran = Promise.withResolvers<string>();
   bus.work(Mail, ran.resolve, { rate: null } as object);

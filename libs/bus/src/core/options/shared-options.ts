@@ -27,7 +27,8 @@ export function checkSharedOptions(
 
 /** Each kind has its own payload, and so its own `rate.cost`. */
 function sharedPart(options: WorkOptions, name: string): unknown {
-  return name === 'rate' && options.rate ? { ...options.rate, cost: undefined } : Reflect.get(options, name);
+  if (name !== 'rate') return Reflect.get(options, name);
+  return options.rate ? { ...options.rate, cost: undefined } : undefined;
 }
 
 function isSame(first: unknown, second: unknown): boolean {

@@ -8,7 +8,7 @@ import type {
   SubscribeOptions,
   WorkOptions,
 } from '../../core/options/handler-options.js';
-import { checkObjectOptions } from '../../core/options/input-types.js';
+import { checkArrayOptions, checkObjectOptions } from '../../core/options/input-types.js';
 import type { NamedRate } from '../../core/options/named-limit.js';
 import { type Names, type OptionAdvice, checkOptionNames } from '../../core/options/option-names.js';
 import { RETRY_OPTIONS } from '../../core/options/retry.js';
@@ -84,4 +84,5 @@ export function checkHandlerOptions(method: keyof typeof NAMES, name: string, op
   checkOptionNames(`${method} ${name}`, options, NAMES[method], ADVICE[method]);
   const hasNoRate = (options as WorkOptions).rate === null; // As in `setLimits`, null is no limit.
   checkObjectOptions(`${method} ${name}`, options, ['batch', 'idempotent', ...(hasNoRate ? [] : ['rate'])]);
+  checkArrayOptions(`${method} ${name}`, options, ['interceptors']);
 }
