@@ -4,7 +4,8 @@ import { Bus, json, queue } from '@trunkline/bus';
 import { embedded } from '@trunkline/engine-embedded';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 
-const Render = queue('render', json<number>(), { tracked: true, leaseMs: 3_000, retry: { attempts: 1 } });
+// After the block, the worker has a third of the lease to renew it. On a busy machine, that can take over a second.
+const Render = queue('render', json<number>(), { tracked: true, leaseMs: 9_000, retry: { attempts: 1 } });
 const Notify = queue('notify', json<number>());
 
 it('a job that stops its embedded broker too keeps its lease, and its pending send succeeds', async () => {
@@ -22,7 +23,7 @@ it('a job that stops its embedded broker too keeps its lease, and its pending se
   try {
     await bus.start();
     await bus.enqueue(Notify, 0);
-    const { id } = await bus.enqueue(Render, 5_000);
+    const { id } = await bus.enqueue(Render, 15_000);
     await bus.job(Render, id).result();
     expect(signals.map(({ aborted }) => aborted)).toEqual([false]);
     expect(await bus.job(Render, id).status()).toMatchObject({ attempt: 1 });

@@ -76,8 +76,8 @@ it('health is down while a handler is disconnected, and up after it reconnects',
     const { trunkline } = await health.check();
     return trunkline?.status === 'down' ? trunkline.message : undefined;
   };
-  // The bus's internal subscriptions may notice first.
-  expect(await until('health is down', downMessage)).toMatch(/ failed: \S/);
+  // The engine or the bus's internal subscriptions may notice first.
+  expect(await until('health is down', downMessage)).toMatch(/ (failed|is unreachable): \S/);
   await until('health names the handler', async () =>
     /subscribe orders\.placed is failed: \S/.test((await downMessage()) ?? ''),
   );
